@@ -1,55 +1,55 @@
 // `npm run generate` writes this file from parts.ts and index.ts.
-import * as parts from './parts.ts'
+import * as parts from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Aead} from `leastwise/raftlog/parts`. */
   Aead,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AnchorAnswer} from `leastwise/raftlog/parts`. */
   AnchorAnswer,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AnchorHead} from `leastwise/raftlog/parts`. */
   AnchorHead,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AnchorOptions} from `leastwise/raftlog/parts`. */
   AnchorOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AnchorPace} from `leastwise/raftlog/parts`. */
   AnchorPace,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AnchorRequest} from `leastwise/raftlog/parts`. */
   AnchorRequest,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Anchoring} from `leastwise/raftlog/parts`. */
   Anchoring,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AppendHandle} from `leastwise/raftlog/parts`. */
   AppendHandle,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AppendOptions} from `leastwise/raftlog/parts`. */
   AppendOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Appended} from `leastwise/raftlog/parts`. */
   Appended,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.BACKUP_VERSION} from `leastwise/raftlog/parts`. */
 export const BACKUP_VERSION = 1
@@ -57,17 +57,17 @@ export const BACKUP_VERSION = 1
 export type {
   /** @deprecated Import {@link parts.BackupCompanion} from `leastwise/raftlog/parts`. */
   BackupCompanion,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.BackupHeader} from `leastwise/raftlog/parts`. */
   BackupHeader,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.BackupSource} from `leastwise/raftlog/parts`. */
   BackupSource,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.COUNTER_KEY_BYTES} from `leastwise/raftlog/parts`. */
 export const COUNTER_KEY_BYTES = 32
@@ -75,7 +75,7 @@ export const COUNTER_KEY_BYTES = 32
 export type {
   /** @deprecated Import {@link parts.CounterAnchorParts} from `leastwise/raftlog/parts`. */
   CounterAnchorParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.DEK_BYTES} from `leastwise/raftlog/parts`. */
 export const DEK_BYTES = 32
@@ -83,37 +83,37 @@ export const DEK_BYTES = 32
 export type {
   /** @deprecated Import {@link parts.DataKeyCache} from `leastwise/raftlog/parts`. */
   DataKeyCache,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.DecodedHeader} from `leastwise/raftlog/parts`. */
   DecodedHeader,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.DekEvent} from `leastwise/raftlog/parts`. */
   DekEvent,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.DekState} from `leastwise/raftlog/parts`. */
   DekState,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.DerivedKeyWrapper} from `leastwise/raftlog/parts`. */
   DerivedKeyWrapper,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Digest} from `leastwise/raftlog/parts`. */
   Digest,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EntryRange} from `leastwise/raftlog/parts`. */
   EntryRange,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.FILE_KIND} from `leastwise/raftlog/parts`. */
 export const FILE_KIND: typeof parts.FILE_KIND = parts.FILE_KIND
@@ -127,37 +127,37 @@ export const FRAME_TYPE: typeof parts.FRAME_TYPE = parts.FRAME_TYPE
 export type {
   /** @deprecated Import {@link parts.FileHeader} from `leastwise/raftlog/parts`. */
   FileHeader,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.FileKind} from `leastwise/raftlog/parts`. */
   FileKind,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Finding} from `leastwise/raftlog/parts`. */
   Finding,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.FoundHead} from `leastwise/raftlog/parts`. */
   FoundHead,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.FrameContext} from `leastwise/raftlog/parts`. */
   FrameContext,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.FrameHead} from `leastwise/raftlog/parts`. */
   FrameHead,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.FramePlace} from `leastwise/raftlog/parts`. */
   FramePlace,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.GROUP_COMMIT_BYTES} from `leastwise/raftlog/parts`. */
 export const GROUP_COMMIT_BYTES: typeof parts.GROUP_COMMIT_BYTES = parts.GROUP_COMMIT_BYTES
@@ -165,67 +165,67 @@ export const GROUP_COMMIT_BYTES: typeof parts.GROUP_COMMIT_BYTES = parts.GROUP_C
 export type {
   /** @deprecated Import {@link parts.HardState} from `leastwise/raftlog/parts`. */
   HardState,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Hash512} from `leastwise/raftlog/parts`. */
   Hash512,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HeadFile} from `leastwise/raftlog/parts`. */
   HeadFile,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HeadKeeper} from `leastwise/raftlog/parts`. */
   HeadKeeper,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HeadKeeperParts} from `leastwise/raftlog/parts`. */
   HeadKeeperParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HeadStore} from `leastwise/raftlog/parts`. */
   HeadStore,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HeadStoreParts} from `leastwise/raftlog/parts`. */
   HeadStoreParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.InspectParts} from `leastwise/raftlog/parts`. */
   InspectParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Inspected} from `leastwise/raftlog/parts`. */
   Inspected,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.InspectedHeader} from `leastwise/raftlog/parts`. */
   InspectedHeader,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.InspectedKind} from `leastwise/raftlog/parts`. */
   InspectedKind,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Keyring} from `leastwise/raftlog/parts`. */
   Keyring,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.LogFiles} from `leastwise/raftlog/parts`. */
   LogFiles,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.MAX_ANCHORED_RINGS} from `leastwise/raftlog/parts`. */
 export const MAX_ANCHORED_RINGS = 4
@@ -266,7 +266,7 @@ export const MAX_INDEX: typeof parts.MAX_INDEX = parts.MAX_INDEX
 export {
   /** @deprecated Import {@link parts.MAX_KEEPERS} from `leastwise/raftlog/parts`. */
   MAX_KEEPERS,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.MAX_KEPT_HEADS} from `leastwise/raftlog/parts`. */
 export const MAX_KEPT_HEADS = 1024
@@ -283,87 +283,87 @@ export const MAX_WRAPPERS = 8
 export type {
   /** @deprecated Import {@link parts.MonotonicCounter} from `leastwise/raftlog/parts`. */
   MonotonicCounter,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.OpenKey} from `leastwise/raftlog/parts`. */
   OpenKey,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.OpenKeyring} from `leastwise/raftlog/parts`. */
   OpenKeyring,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Position} from `leastwise/raftlog/parts`. */
   Position,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.QuorumAnchorOptions} from `leastwise/raftlog/parts`. */
   QuorumAnchorOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RaftLogErrorOptions} from `leastwise/raftlog/parts`. */
   RaftLogErrorOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ReadHandle} from `leastwise/raftlog/parts`. */
   ReadHandle,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RecordPlace} from `leastwise/raftlog/parts`. */
   RecordPlace,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RemoteAnchorParts} from `leastwise/raftlog/parts`. */
   RemoteAnchorParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Repair} from `leastwise/raftlog/parts`. */
   Repair,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RepairParts} from `leastwise/raftlog/parts`. */
   RepairParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RepairReport} from `leastwise/raftlog/parts`. */
   RepairReport,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RestoreOptions} from `leastwise/raftlog/parts`. */
   RestoreOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RestoredBackup} from `leastwise/raftlog/parts`. */
   RestoredBackup,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Rollback} from `leastwise/raftlog/parts`. */
   Rollback,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RollbackPlace} from `leastwise/raftlog/parts`. */
   RollbackPlace,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationOptions} from `leastwise/raftlog/parts`. */
   RotationOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.SEGMENT_BYTES} from `leastwise/raftlog/parts`. */
 export const SEGMENT_BYTES: typeof parts.SEGMENT_BYTES = parts.SEGMENT_BYTES
@@ -371,42 +371,42 @@ export const SEGMENT_BYTES: typeof parts.SEGMENT_BYTES = parts.SEGMENT_BYTES
 export type {
   /** @deprecated Import {@link parts.Salvaged} from `leastwise/raftlog/parts`. */
   Salvaged,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SealedFrame} from `leastwise/raftlog/parts`. */
   SealedFrame,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SealedLogParts} from `leastwise/raftlog/parts`. */
   SealedLogParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ShareLabel} from `leastwise/raftlog/parts`. */
   ShareLabel,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SnapshotSource} from `leastwise/raftlog/parts`. */
   SnapshotSource,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SplitOptions} from `leastwise/raftlog/parts`. */
   SplitOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ToolIdentity} from `leastwise/raftlog/parts`. */
   ToolIdentity,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ToolKeys} from `leastwise/raftlog/parts`. */
   ToolKeys,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.UNLOCK_KEY_BYTES} from `leastwise/raftlog/parts`. */
 export const UNLOCK_KEY_BYTES = 32
@@ -414,27 +414,27 @@ export const UNLOCK_KEY_BYTES = 32
 export type {
   /** @deprecated Import {@link parts.Verification} from `leastwise/raftlog/parts`. */
   Verification,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.VerifyParts} from `leastwise/raftlog/parts`. */
   VerifyParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.WrappedKey} from `leastwise/raftlog/parts`. */
   WrappedKey,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.WriteAhead} from `leastwise/raftlog/parts`. */
   WriteAhead,
-} from './parts.ts'
+} from '../parts.ts'
 
 export {
   /** @deprecated Import {@link parts.acceptRolledBackLog} from `leastwise/raftlog/parts`. */
   acceptRolledBackLog,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.counterAnchor} from `leastwise/raftlog/parts`. */
 export const counterAnchor: typeof parts.counterAnchor = parts.counterAnchor
@@ -496,7 +496,7 @@ export const encodeKeyring: typeof parts.encodeKeyring = parts.encodeKeyring
 export {
   /** @deprecated Import {@link parts.headKeeper} from `leastwise/raftlog/parts`. */
   headKeeper,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.headStore} from `leastwise/raftlog/parts`. */
 export const headStore: typeof parts.headStore = parts.headStore
@@ -507,7 +507,7 @@ export const inspectLog: typeof parts.inspectLog = parts.inspectLog
 export {
   /** @deprecated Import {@link parts.keepersOf} from `leastwise/raftlog/parts`. */
   keepersOf,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.memoryAnchor} from `leastwise/raftlog/parts`. */
 export const memoryAnchor: typeof parts.memoryAnchor = parts.memoryAnchor

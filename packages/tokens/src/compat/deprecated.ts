@@ -1,10 +1,10 @@
 // `npm run generate` writes this file from parts.ts and index.ts.
-import * as parts from './parts.ts'
+import * as parts from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Decider} from `leastwise/tokens/parts`. */
   Decider,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.EXHAUSTED_KEPT_MS} from `leastwise/tokens/parts`. */
 export const EXHAUSTED_KEPT_MS: typeof parts.EXHAUSTED_KEPT_MS = parts.EXHAUSTED_KEPT_MS
@@ -12,17 +12,17 @@ export const EXHAUSTED_KEPT_MS: typeof parts.EXHAUSTED_KEPT_MS = parts.EXHAUSTED
 export type {
   /** @deprecated Import {@link parts.JoinTokenParts} from `leastwise/tokens/parts`. */
   JoinTokenParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.LeakKind} from `leastwise/tokens/parts`. */
   LeakKind,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.LeakScanner} from `leastwise/tokens/parts`. */
   LeakScanner,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.MAX_JOIN_TOKEN_CHARS} from `leastwise/tokens/parts`. */
 export const MAX_JOIN_TOKEN_CHARS = 87
@@ -45,27 +45,27 @@ export const MIN_REDEMPTIONS_REMEMBERED = 32_768
 export type {
   /** @deprecated Import {@link parts.MintToken} from `leastwise/tokens/parts`. */
   MintToken,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.PruneTokens} from `leastwise/tokens/parts`. */
   PruneTokens,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RedeemToken} from `leastwise/tokens/parts`. */
   RedeemToken,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RevokeToken} from `leastwise/tokens/parts`. */
   RevokeToken,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotateTokens} from `leastwise/tokens/parts`. */
   RotateTokens,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.TOKEN_SECRET_BYTES} from `leastwise/tokens/parts`. */
 export const TOKEN_SECRET_BYTES = 16
@@ -76,47 +76,47 @@ export const TRUST_DIGEST_BYTES = 32
 export type {
   /** @deprecated Import {@link parts.TokenErrorOptions} from `leastwise/tokens/parts`. */
   TokenErrorOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TokenHash} from `leastwise/tokens/parts`. */
   TokenHash,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TokenMinted} from `leastwise/tokens/parts`. */
   TokenMinted,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TokenRedeemed} from `leastwise/tokens/parts`. */
   TokenRedeemed,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TokenRevoked} from `leastwise/tokens/parts`. */
   TokenRevoked,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TokenState} from `leastwise/tokens/parts`. */
   TokenState,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TokenTerms} from `leastwise/tokens/parts`. */
   TokenTerms,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TokensPruned} from `leastwise/tokens/parts`. */
   TokensPruned,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TokensRetired} from `leastwise/tokens/parts`. */
   TokensRetired,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.UNLOCK_KEY_BYTES} from `leastwise/tokens/parts`. */
 export const UNLOCK_KEY_BYTES = 32

@@ -1,65 +1,65 @@
 // `npm run generate` writes this file from parts.ts and index.ts.
-import * as parts from './parts.ts'
+import * as parts from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.CachedReader} from `leastwise/secrets/node/parts`. */
   CachedReader,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.CachedReaderOptions} from `leastwise/secrets/node/parts`. */
   CachedReaderOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ChooseTmpfsOptions} from `leastwise/secrets/node/parts`. */
   ChooseTmpfsOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.IsolationCapabilities} from `leastwise/secrets/node/parts`. */
   IsolationCapabilities,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.IsolationLevel} from `leastwise/secrets/node/parts`. */
   IsolationLevel,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.IsolationPlan} from `leastwise/secrets/node/parts`. */
   IsolationPlan,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.IsolationRequest} from `leastwise/secrets/node/parts`. */
   IsolationRequest,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ProbeIsolationOptions} from `leastwise/secrets/node/parts`. */
   ProbeIsolationOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ProcessRoot} from `leastwise/secrets/node/parts`. */
   ProcessRoot,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ProcessRootOptions} from `leastwise/secrets/node/parts`. */
   ProcessRootOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RunningProgram} from `leastwise/secrets/node/parts`. */
   RunningProgram,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RunningTask} from `leastwise/secrets/node/parts`. */
   RunningTask,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.SECRETS_DIR_VARIABLE} from `leastwise/secrets/node/parts`. */
 export const SECRETS_DIR_VARIABLE = 'LEASTWISE_SECRETS_DIR'
@@ -67,7 +67,7 @@ export const SECRETS_DIR_VARIABLE = 'LEASTWISE_SECRETS_DIR'
 export type {
   /** @deprecated Import {@link parts.StartTaskOptions} from `leastwise/secrets/node/parts`. */
   StartTaskOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.TASK_USER_RANGE} from `leastwise/secrets/node/parts`. */
 export const TASK_USER_RANGE: typeof parts.TASK_USER_RANGE = parts.TASK_USER_RANGE
@@ -75,22 +75,22 @@ export const TASK_USER_RANGE: typeof parts.TASK_USER_RANGE = parts.TASK_USER_RAN
 export type {
   /** @deprecated Import {@link parts.TaskExit} from `leastwise/secrets/node/parts`. */
   TaskExit,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TmpfsMount} from `leastwise/secrets/node/parts`. */
   TmpfsMount,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TmpfsMountOptions} from `leastwise/secrets/node/parts`. */
   TmpfsMountOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.UserRange} from `leastwise/secrets/node/parts`. */
   UserRange,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.allocateTaskUser} from `leastwise/secrets/node/parts`. */
 export const allocateTaskUser: typeof parts.allocateTaskUser = parts.allocateTaskUser

@@ -1,50 +1,50 @@
 // `npm run generate` writes this file from parts.ts and index.ts.
-import * as parts from './parts.ts'
+import * as parts from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AcceptedCertificate} from `leastwise/identity/parts`. */
   AcceptedCertificate,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AddressClass} from `leastwise/identity/parts`. */
   AddressClass,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AltName} from `leastwise/identity/parts`. */
   AltName,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AuthorityCommand} from `leastwise/identity/parts`. */
   AuthorityCommand,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AuthorityEvent} from `leastwise/identity/parts`. */
   AuthorityEvent,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AuthorityRoot} from `leastwise/identity/parts`. */
   AuthorityRoot,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AuthorityState} from `leastwise/identity/parts`. */
   AuthorityState,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Availability} from `leastwise/identity/parts`. */
   Availability,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.BridgeTrust} from `leastwise/identity/parts`. */
   BridgeTrust,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.CLIENT_AUTH} from `leastwise/identity/parts`. */
 export const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
@@ -55,52 +55,52 @@ export const CROSS_SIGNED_LIFETIME_MS: typeof parts.CROSS_SIGNED_LIFETIME_MS = p
 export type {
   /** @deprecated Import {@link parts.CertificateEviction} from `leastwise/identity/parts`. */
   CertificateEviction,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.CertificateStatus} from `leastwise/identity/parts`. */
   CertificateStatus,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.CfsslRequestOptions} from `leastwise/identity/parts`. */
   CfsslRequestOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.CfsslUrl} from `leastwise/identity/parts`. */
   CfsslUrl,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ClockReading} from `leastwise/identity/parts`. */
   ClockReading,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ClockSkew} from `leastwise/identity/parts`. */
   ClockSkew,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Crl} from `leastwise/identity/parts`. */
   Crl,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.CrlOptions} from `leastwise/identity/parts`. */
   CrlOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.CrossSignOptions} from `leastwise/identity/parts`. */
   CrossSignOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.CrossSignedExpectation} from `leastwise/identity/parts`. */
   CrossSignedExpectation,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.DEFAULT_BATCH_SIZE} from `leastwise/identity/parts`. */
 export const DEFAULT_BATCH_SIZE = 100
@@ -126,17 +126,17 @@ export const DEFAULT_SHORTENING_WINDOW = 50
 export type {
   /** @deprecated Import {@link parts.Decider} from `leastwise/identity/parts`. */
   Decider,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.DistinguishedName} from `leastwise/identity/parts`. */
   DistinguishedName,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.DueOptions} from `leastwise/identity/parts`. */
   DueOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.EVICTION_BEAT_MS} from `leastwise/identity/parts`. */
 export const EVICTION_BEAT_MS = 300_000
@@ -147,7 +147,7 @@ export const EVICTION_LIST_LIFETIME_MS = 86_400_000
 export {
   /** @deprecated Import {@link parts.EVICTION_LIST_LIFE_MS} from `leastwise/identity/parts`. */
   EVICTION_LIST_LIFE_MS,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.EVICTION_MARGIN_MS} from `leastwise/identity/parts`. */
 export const EVICTION_MARGIN_MS = 604_800_000
@@ -158,137 +158,137 @@ export const EXTERNAL_CA_DEADLINE_MS = 5_000
 export type {
   /** @deprecated Import {@link parts.Eviction} from `leastwise/identity/parts`. */
   Eviction,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionBook} from `leastwise/identity/parts`. */
   EvictionBook,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionCommand} from `leastwise/identity/parts`. */
   EvictionCommand,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionEvent} from `leastwise/identity/parts`. */
   EvictionEvent,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionFollower} from `leastwise/identity/parts`. */
   EvictionFollower,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionIntake} from `leastwise/identity/parts`. */
   EvictionIntake,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionList} from `leastwise/identity/parts`. */
   EvictionList,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionPublisher} from `leastwise/identity/parts`. */
   EvictionPublisher,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionPublisherOptions} from `leastwise/identity/parts`. */
   EvictionPublisherOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionReason} from `leastwise/identity/parts`. */
   EvictionReason,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionRecord} from `leastwise/identity/parts`. */
   EvictionRecord,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionSet} from `leastwise/identity/parts`. */
   EvictionSet,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionSubject} from `leastwise/identity/parts`. */
   EvictionSubject,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionTrust} from `leastwise/identity/parts`. */
   EvictionTrust,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.EvictionView} from `leastwise/identity/parts`. */
   EvictionView,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Extensions} from `leastwise/identity/parts`. */
   Extensions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ExternalAuthority} from `leastwise/identity/parts`. */
   ExternalAuthority,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ExternalAuthorityOptions} from `leastwise/identity/parts`. */
   ExternalAuthorityOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.FederatedDomain} from `leastwise/identity/parts`. */
   FederatedDomain,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.FederationCommand} from `leastwise/identity/parts`. */
   FederationCommand,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.FederationEvent} from `leastwise/identity/parts`. */
   FederationEvent,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.FoundedAuthority} from `leastwise/identity/parts`. */
   FoundedAuthority,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HeldEvictions} from `leastwise/identity/parts`. */
   HeldEvictions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HoldEvictionsOptions} from `leastwise/identity/parts`. */
   HoldEvictionsOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HttpAnswer} from `leastwise/identity/parts`. */
   HttpAnswer,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HttpPost} from `leastwise/identity/parts`. */
   HttpPost,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.HttpRequest} from `leastwise/identity/parts`. */
   HttpRequest,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.ISSUED_TOLERANCE_MS} from `leastwise/identity/parts`. */
 export const ISSUED_TOLERANCE_MS = 60_000
@@ -296,32 +296,32 @@ export const ISSUED_TOLERANCE_MS = 60_000
 export type {
   /** @deprecated Import {@link parts.IdentityErrorOptions} from `leastwise/identity/parts`. */
   IdentityErrorOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ImportOptions} from `leastwise/identity/parts`. */
   ImportOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.IntermediateGrant} from `leastwise/identity/parts`. */
   IntermediateGrant,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.IssuedExpectation} from `leastwise/identity/parts`. */
   IssuedExpectation,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.IssuingLoad} from `leastwise/identity/parts`. */
   IssuingLoad,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.IssuingParts} from `leastwise/identity/parts`. */
   IssuingParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.JOIN_BUNDLE_TURN_MS} from `leastwise/identity/parts`. */
 export const JOIN_BUNDLE_TURN_MS = 3_000
@@ -329,37 +329,37 @@ export const JOIN_BUNDLE_TURN_MS = 3_000
 export type {
   /** @deprecated Import {@link parts.KeyType} from `leastwise/identity/parts`. */
   KeyType,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.KeyUsage} from `leastwise/identity/parts`. */
   KeyUsage,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.KeyWrapper} from `leastwise/identity/parts`. */
   KeyWrapper,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.LeafAuthorizer} from `leastwise/identity/parts`. */
   LeafAuthorizer,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ListSigner} from `leastwise/identity/parts`. */
   ListSigner,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.LiveCertificate} from `leastwise/identity/parts`. */
   LiveCertificate,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.LocalAuthorityOptions} from `leastwise/identity/parts`. */
   LocalAuthorityOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.MAX_BACKDATE_MS} from `leastwise/identity/parts`. */
 export const MAX_BACKDATE_MS: typeof parts.MAX_BACKDATE_MS = parts.MAX_BACKDATE_MS
@@ -391,7 +391,7 @@ export const MAX_EVICTION_LIST_LIFETIME_MS = 604_800_000
 export {
   /** @deprecated Import {@link parts.MAX_EVICTION_LIST_LIFE_MS} from `leastwise/identity/parts`. */
   MAX_EVICTION_LIST_LIFE_MS,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.MAX_EVICTION_VIEW_BYTES} from `leastwise/identity/parts`. */
 export const MAX_EVICTION_VIEW_BYTES: typeof parts.MAX_EVICTION_VIEW_BYTES = parts.MAX_EVICTION_VIEW_BYTES
@@ -465,82 +465,82 @@ export const MIN_RENEWAL_SPACING_MS = 1000
 export type {
   /** @deprecated Import {@link parts.MemberBehind} from `leastwise/identity/parts`. */
   MemberBehind,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.MemberOptions} from `leastwise/identity/parts`. */
   MemberOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.MembersBehind} from `leastwise/identity/parts`. */
   MembersBehind,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Membership} from `leastwise/identity/parts`. */
   Membership,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.MembershipCommand} from `leastwise/identity/parts`. */
   MembershipCommand,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.MembershipEvent} from `leastwise/identity/parts`. */
   MembershipEvent,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NameAttribute} from `leastwise/identity/parts`. */
   NameAttribute,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NameConstraints} from `leastwise/identity/parts`. */
   NameConstraints,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NameSubtree} from `leastwise/identity/parts`. */
   NameSubtree,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NamedDomain} from `leastwise/identity/parts`. */
   NamedDomain,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NodeEviction} from `leastwise/identity/parts`. */
   NodeEviction,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NodeKeyType} from `leastwise/identity/parts`. */
   NodeKeyType,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NodeProgress} from `leastwise/identity/parts`. */
   NodeProgress,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NodeRecord} from `leastwise/identity/parts`. */
   NodeRecord,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NodeSubject} from `leastwise/identity/parts`. */
   NodeSubject,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.NotEvictedOptions} from `leastwise/identity/parts`. */
   NotEvictedOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.OPERATOR_PROFILE} from `leastwise/identity/parts`. */
 export const OPERATOR_PROFILE: typeof parts.OPERATOR_PROFILE = parts.OPERATOR_PROFILE
@@ -551,87 +551,87 @@ export const OPERATOR_UNIT = 'leastwise-operator'
 export type {
   /** @deprecated Import {@link parts.ObserveOptions} from `leastwise/identity/parts`. */
   ObserveOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.OperatorCommand} from `leastwise/identity/parts`. */
   OperatorCommand,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.OperatorEvent} from `leastwise/identity/parts`. */
   OperatorEvent,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.OperatorGrant} from `leastwise/identity/parts`. */
   OperatorGrant,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.OperatorIdentity} from `leastwise/identity/parts`. */
   OperatorIdentity,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.OperatorRecord} from `leastwise/identity/parts`. */
   OperatorRecord,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.OperatorSubject} from `leastwise/identity/parts`. */
   OperatorSubject,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Operators} from `leastwise/identity/parts`. */
   Operators,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.OverlongOptions} from `leastwise/identity/parts`. */
   OverlongOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export {
   /** @deprecated Import {@link parts.POKE_SPACING_MS} from `leastwise/identity/parts`. */
   POKE_SPACING_MS,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.PathRules} from `leastwise/identity/parts`. */
   PathRules,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.PemFileKind} from `leastwise/identity/parts`. */
   PemFileKind,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.PlanOptions} from `leastwise/identity/parts`. */
   PlanOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.PlanRecoveryOptions} from `leastwise/identity/parts`. */
   PlanRecoveryOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Poke} from `leastwise/identity/parts`. */
   Poke,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ProveRecoveryOptions} from `leastwise/identity/parts`. */
   ProveRecoveryOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ProvenRecovery} from `leastwise/identity/parts`. */
   ProvenRecovery,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.RECOVERY_APPROVAL_MS} from `leastwise/identity/parts`. */
 export const RECOVERY_APPROVAL_MS = 86_400_000
@@ -651,142 +651,142 @@ export const RENEWAL_CAP_MS = 3_600_000
 export type {
   /** @deprecated Import {@link parts.Recoveries} from `leastwise/identity/parts`. */
   Recoveries,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RecoveryChallenges} from `leastwise/identity/parts`. */
   RecoveryChallenges,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RecoveryClaim} from `leastwise/identity/parts`. */
   RecoveryClaim,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RecoveryCommand} from `leastwise/identity/parts`. */
   RecoveryCommand,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RecoveryEvent} from `leastwise/identity/parts`. */
   RecoveryEvent,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RecoveryPlan} from `leastwise/identity/parts`. */
   RecoveryPlan,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RecoveryRequest} from `leastwise/identity/parts`. */
   RecoveryRequest,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RecoveryStatement} from `leastwise/identity/parts`. */
   RecoveryStatement,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RenewalOptions} from `leastwise/identity/parts`. */
   RenewalOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RenewalState} from `leastwise/identity/parts`. */
   RenewalState,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RequestAuthenticator} from `leastwise/identity/parts`. */
   RequestAuthenticator,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RetryOptions} from `leastwise/identity/parts`. */
   RetryOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Revocation} from `leastwise/identity/parts`. */
   Revocation,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RootBridge} from `leastwise/identity/parts`. */
   RootBridge,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RootObservation} from `leastwise/identity/parts`. */
   RootObservation,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RosterOptions} from `leastwise/identity/parts`. */
   RosterOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Rotation} from `leastwise/identity/parts`. */
   Rotation,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationBlocker} from `leastwise/identity/parts`. */
   RotationBlocker,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationBlockerCode} from `leastwise/identity/parts`. */
   RotationBlockerCode,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationCommand} from `leastwise/identity/parts`. */
   RotationCommand,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationEvent} from `leastwise/identity/parts`. */
   RotationEvent,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationMember} from `leastwise/identity/parts`. */
   RotationMember,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationMembers} from `leastwise/identity/parts`. */
   RotationMembers,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationPhase} from `leastwise/identity/parts`. */
   RotationPhase,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationPlan} from `leastwise/identity/parts`. */
   RotationPlan,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationPolicy} from `leastwise/identity/parts`. */
   RotationPolicy,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationRoster} from `leastwise/identity/parts`. */
   RotationRoster,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RotationTarget} from `leastwise/identity/parts`. */
   RotationTarget,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.SERVER_AUTH} from `leastwise/identity/parts`. */
 export const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
@@ -797,162 +797,162 @@ export const SKEW_TOLERANCE_MS = 300_000
 export type {
   /** @deprecated Import {@link parts.Schedule} from `leastwise/identity/parts`. */
   Schedule,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ScheduleOptions} from `leastwise/identity/parts`. */
   ScheduleOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ShorteningOptions} from `leastwise/identity/parts`. */
   ShorteningOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ShownCertificate} from `leastwise/identity/parts`. */
   ShownCertificate,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SignatureAlgorithm} from `leastwise/identity/parts`. */
   SignatureAlgorithm,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SigningAuthority} from `leastwise/identity/parts`. */
   SigningAuthority,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SigningOptions} from `leastwise/identity/parts`. */
   SigningOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SkewSample} from `leastwise/identity/parts`. */
   SkewSample,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SpiffeAuthorizer} from `leastwise/identity/parts`. */
   SpiffeAuthorizer,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SpiffeBundle} from `leastwise/identity/parts`. */
   SpiffeBundle,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SpiffePeer} from `leastwise/identity/parts`. */
   SpiffePeer,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Straggler} from `leastwise/identity/parts`. */
   Straggler,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.StragglerPolicy} from `leastwise/identity/parts`. */
   StragglerPolicy,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.StragglerReason} from `leastwise/identity/parts`. */
   StragglerReason,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SubtleSigning} from `leastwise/identity/parts`. */
   SubtleSigning,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SubtleSigningAlgorithm} from `leastwise/identity/parts`. */
   SubtleSigningAlgorithm,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SvidGrant} from `leastwise/identity/parts`. */
   SvidGrant,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SvidIdentity} from `leastwise/identity/parts`. */
   SvidIdentity,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SyncSignatureVerifier} from `leastwise/identity/parts`. */
   SyncSignatureVerifier,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SyncVerifyPathOptions} from `leastwise/identity/parts`. */
   SyncVerifyPathOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SyncVerifyPeerOptions} from `leastwise/identity/parts`. */
   SyncVerifyPeerOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SyncVerifySvidOptions} from `leastwise/identity/parts`. */
   SyncVerifySvidOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Trigger} from `leastwise/identity/parts`. */
   Trigger,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TrustDomainRoots} from `leastwise/identity/parts`. */
   TrustDomainRoots,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Validity} from `leastwise/identity/parts`. */
   Validity,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.VerificationKey} from `leastwise/identity/parts`. */
   VerificationKey,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.VerifiedPath} from `leastwise/identity/parts`. */
   VerifiedPath,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.VerifyEvictionListOptions} from `leastwise/identity/parts`. */
   VerifyEvictionListOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.VerifyOperatorOptions} from `leastwise/identity/parts`. */
   VerifyOperatorOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.VerifyPathOptions} from `leastwise/identity/parts`. */
   VerifyPathOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.VerifySvidOptions} from `leastwise/identity/parts`. */
   VerifySvidOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.WebCryptoSignerParts} from `leastwise/identity/parts`. */
   WebCryptoSignerParts,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.activeOperator} from `leastwise/identity/parts`. */
 export const activeOperator: typeof parts.activeOperator = parts.activeOperator
@@ -963,12 +963,12 @@ export const allOf: typeof parts.allOf = parts.allOf
 export {
   /** @deprecated Import {@link parts.allowManagerIssuing} from `leastwise/identity/parts`. */
   allowManagerIssuing,
-} from './parts.ts'
+} from '../parts.ts'
 
 export {
   /** @deprecated Import {@link parts.allowShortLifetime} from `leastwise/identity/parts`. */
   allowShortLifetime,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.allowSpiffeIds} from `leastwise/identity/parts`. */
 export const allowSpiffeIds: typeof parts.allowSpiffeIds = parts.allowSpiffeIds
@@ -979,7 +979,7 @@ export const authorityEvents: typeof parts.authorityEvents = parts.authorityEven
 export {
   /** @deprecated Import {@link parts.authorityLife} from `leastwise/identity/parts`. */
   authorityLife,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.certainSkewMs} from `leastwise/identity/parts`. */
 export const certainSkewMs: typeof parts.certainSkewMs = parts.certainSkewMs
@@ -1008,7 +1008,7 @@ export const createEvictionPublisher: typeof parts.createEvictionPublisher = par
 export {
   /** @deprecated Import {@link parts.createPoke} from `leastwise/identity/parts`. */
   createPoke,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.createRecoveryChallenges} from `leastwise/identity/parts`. */
 export const createRecoveryChallenges: typeof parts.createRecoveryChallenges = parts.createRecoveryChallenges

@@ -1,35 +1,35 @@
 // `npm run generate` writes this file from parts.ts and index.ts.
-import * as parts from './parts.ts'
+import * as parts from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AssignedSecret} from `leastwise/secrets/parts`. */
   AssignedSecret,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AssignedTask} from `leastwise/secrets/parts`. */
   AssignedTask,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AssignmentChange} from `leastwise/secrets/parts`. */
   AssignmentChange,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AssignmentView} from `leastwise/secrets/parts`. */
   AssignmentView,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Clock} from `leastwise/secrets/parts`. */
   Clock,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Consumer} from `leastwise/secrets/parts`. */
   Consumer,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.DEFAULT_FILE_MODE} from `leastwise/secrets/parts`. */
 export const DEFAULT_FILE_MODE = 0o400
@@ -37,17 +37,17 @@ export const DEFAULT_FILE_MODE = 0o400
 export type {
   /** @deprecated Import {@link parts.Decider} from `leastwise/secrets/parts`. */
   Decider,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.DeliveryPlan} from `leastwise/secrets/parts`. */
   DeliveryPlan,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ExchangeableMount} from `leastwise/secrets/parts`. */
   ExchangeableMount,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.FRESH_CURSOR} from `leastwise/secrets/parts`. */
 export const FRESH_CURSOR = ''
@@ -55,12 +55,12 @@ export const FRESH_CURSOR = ''
 export type {
   /** @deprecated Import {@link parts.FileOwner} from `leastwise/secrets/parts`. */
   FileOwner,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.GrantReference} from `leastwise/secrets/parts`. */
   GrantReference,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.MAX_CHANGES} from `leastwise/secrets/parts`. */
 export const MAX_CHANGES = 100_000
@@ -119,102 +119,102 @@ export const MAX_VERSIONS = 100
 export type {
   /** @deprecated Import {@link parts.MemoryFile} from `leastwise/secrets/parts`. */
   MemoryFile,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.MemoryMount} from `leastwise/secrets/parts`. */
   MemoryMount,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.MountEntry} from `leastwise/secrets/parts`. */
   MountEntry,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.PlaceOptions} from `leastwise/secrets/parts`. */
   PlaceOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Placeholder} from `leastwise/secrets/parts`. */
   Placeholder,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.PlannedFile} from `leastwise/secrets/parts`. */
   PlannedFile,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Reach} from `leastwise/secrets/parts`. */
   Reach,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Reference} from `leastwise/secrets/parts`. */
   Reference,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RefusedValue} from `leastwise/secrets/parts`. */
   RefusedValue,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SecretDetails} from `leastwise/secrets/parts`. */
   SecretDetails,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SecretFile} from `leastwise/secrets/parts`. */
   SecretFile,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SecretName} from `leastwise/secrets/parts`. */
   SecretName,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SecretReader} from `leastwise/secrets/parts`. */
   SecretReader,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SecretVersion} from `leastwise/secrets/parts`. */
   SecretVersion,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SecretsErrorFacts} from `leastwise/secrets/parts`. */
   SecretsErrorFacts,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SwapArea} from `leastwise/secrets/parts`. */
   SwapArea,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TaskFiles} from `leastwise/secrets/parts`. */
   TaskFiles,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TaskPlace} from `leastwise/secrets/parts`. */
   TaskPlace,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.Template} from `leastwise/secrets/parts`. */
   Template,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TemplateFormat} from `leastwise/secrets/parts`. */
   TemplateFormat,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.applySet} from `leastwise/secrets/parts`. */
 export const applySet: typeof parts.applySet = parts.applySet

@@ -1,55 +1,55 @@
 // `npm run generate` writes this file from parts.ts and index.ts.
-import * as parts from './parts.ts'
+import * as parts from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AesGcmParameters} from `leastwise/raftlog/node/parts`. */
   AesGcmParameters,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.AgeLibrary} from `leastwise/raftlog/node/parts`. */
   AgeLibrary,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.DataKeyCacheOptions} from `leastwise/raftlog/node/parts`. */
   DataKeyCacheOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.KmsWrapperOptions} from `leastwise/raftlog/node/parts`. */
   KmsWrapperOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.RepairDirectoryOptions} from `leastwise/raftlog/node/parts`. */
   RepairDirectoryOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.ScryptCost} from `leastwise/raftlog/node/parts`. */
   ScryptCost,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.SubtleWrapping} from `leastwise/raftlog/node/parts`. */
   SubtleWrapping,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.TpmCounterOptions} from `leastwise/raftlog/node/parts`. */
   TpmCounterOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export type {
   /** @deprecated Import {@link parts.WebCryptoWrapperOptions} from `leastwise/raftlog/node/parts`. */
   WebCryptoWrapperOptions,
-} from './parts.ts'
+} from '../parts.ts'
 
 export {
   /** @deprecated Import {@link parts.allowWeakScryptCost} from `leastwise/raftlog/node/parts`. */
   allowWeakScryptCost,
-} from './parts.ts'
+} from '../parts.ts'
 
 /** @deprecated Import {@link parts.dataKeyCache} from `leastwise/raftlog/node/parts`. */
 export const dataKeyCache: typeof parts.dataKeyCache = parts.dataKeyCache
