@@ -12,10 +12,10 @@ import type { KeyStore } from '@leastwise/raftlog/internal'
 // - data key | the log | key ring of the manager, encrypted under its unlock key | by `autolock on` and `rotate`
 // - data key in etcd | the shared log | etcd, encrypted for each manager's box key | when a manager is removed
 // - box key | the data key in etcd | key file of the manager | by `autolock on` and `rotate`
-// - root key | certificates | log, [HSM](../manager/operations/hsm.md), file, or [external
-//   CA](../manager/operations/external-ca.md) | by a [root rotation](../manager/operations/root-rotation.md)
+// - root key | certificates | log, [HSM](../operations/hsm.md), file, or [external
+//   CA](../operations/external-ca.md) | by a [root rotation](../operations/root-rotation.md)
 // - issuing key | certificates of workers | key file of the manager | with each
-//   [intermediate](../manager/operations/intermediates.md)
+//   [intermediate](../operations/intermediates.md)
 // - join token | letting a machine join | nothing: the operator has it; the log has a hash | by `token rotate`
 
 /** The name of the key file entry that holds the log's encrypted data keys. */
