@@ -4,6 +4,7 @@ import { certificateTargets } from './targets/certificates.ts'
 import { envelopeTargets } from './targets/envelope.ts'
 import { evictionTargets } from './targets/evictions.ts'
 import { journalTargets } from './targets/journal.ts'
+import { requestKeyTargets } from './targets/request-key.ts'
 import { returnTargets } from './targets/returns.ts'
 import { secretTargets } from './targets/secrets.ts'
 import { signedListTargets } from './targets/signed-lists.ts'
@@ -21,6 +22,7 @@ export const SDK_TARGETS: Targets = {
   ...evictionTargets,
   ...journalTargets,
   ...returnTargets,
+  ...requestKeyTargets,
   ...blockRequestTargets,
   ...envelopeTargets,
 }
