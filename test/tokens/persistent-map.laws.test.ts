@@ -1,6 +1,14 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { emptyMap, get, type PersistentMap, put, remove, values } from '../../packages/tokens/src/persistent-map.ts'
+import {
+  emptyMap,
+  get,
+  mapValues,
+  type PersistentMap,
+  put,
+  remove,
+  values,
+} from '../../packages/tokens/src/persistent-map.ts'
 
 // Short keys of two letters include the empty key, keys that are prefixes of others, and long common prefixes.
 const name = fc.string({ unit: fc.constantFrom('a', '0'), maxLength: 5 })
@@ -52,4 +60,36 @@ it('a persistent map shares its unchanged branches with the earlier version', ()
     throw new Error('not branches')
   expect(grown.root.children['a']).toBe(small.root.children['a'])
   expect(remove(small, ['zz'])).toBe(small)
+})
+
+const entries = fc.array(fc.tuple(name, fc.integer()), { maxLength: 40 })
+const mapOf = (list: readonly (readonly [string, number])[]): PersistentMap<number> =>
+  list.reduce((map, [key, value]) => put(map, key, value), emptyMap<number>())
+
+it('removing many keys, also repeated and missing ones, gives the map that never had them', () => {
+  fc.assert(
+    fc.property(entries, fc.array(name, { maxLength: 40 }), (list, keys) => {
+      const map = mapOf(list)
+      expect(remove(map, keys)).toEqual(mapOf(list.filter(([key]) => !keys.includes(key))))
+      expect(
+        remove(
+          map,
+          list.map(([key]) => key),
+        ),
+      ).toEqual(emptyMap())
+      expect(map).toEqual(mapOf(list))
+    }),
+  )
+})
+
+it('mapValues gives the map of the new values, and shares a map in which nothing changes', () => {
+  const halveEven = (value: number): number => (value % 2 === 0 ? value / 2 : value)
+  fc.assert(
+    fc.property(entries, (list) => {
+      const map = mapOf(list)
+      expect(mapValues(map, halveEven)).toEqual(mapOf(list.map(([key, value]) => [key, halveEven(value)])))
+      expect(mapValues(map, (value) => value).root).toBe(map.root)
+      expect(map).toEqual(mapOf(list))
+    }),
+  )
 })

@@ -40,7 +40,7 @@ export function put<V>(map: PersistentMap<V>, key: string, value: V): Persistent
   return { size, root: putAt(map.root, leaf, 0) }
 }
 
-/** Copies each branch once, however many of the keys are below it. */
+/** Returns the map without these keys. It copies each branch once, however many of the keys are below it. */
 export function remove<V>(map: PersistentMap<V>, keys: readonly string[]): PersistentMap<V> {
   const presentKeys = [...new Set(keys)].filter((key) => get(map, key) !== null)
   if (map.root === null || presentKeys.length === 0) return map
@@ -62,6 +62,26 @@ export function filterKeys<V>(map: PersistentMap<V>, isKept: (key: string) => bo
   return remove(map, droppedKeys)
 }
 
+/** Replaces each value by the result of `update`. It copies each branch once, and shares the unchanged ones. */
+export const mapValues = <V>({ size, root }: PersistentMap<V>, update: (value: V) => V): PersistentMap<V> => ({
+  size,
+  root: root === null ? null : mapValuesAt(root, update),
+})
+
+function mapValuesAt<V>(node: MapNode<V>, update: (value: V) => V): MapNode<V> {
+  if ('key' in node) {
+    const value = update(node.value)
+    return value === node.value ? node : { key: node.key, value }
+  }
+  const children: Record<string, MapNode<V>> = {}
+  let hasChanged = false
+  for (const [step, child] of Object.entries(node.children)) {
+    children[step] = mapValuesAt(child, update)
+    hasChanged ||= children[step] !== child
+  }
+  return hasChanged ? { children } : node
+}
+
 function putAt<V>(node: MapNode<V>, leaf: Leaf<V>, depth: number): MapNode<V> {
   const step = leaf.key.charAt(depth)
   if ('key' in node) {
@@ -72,22 +92,34 @@ function putAt<V>(node: MapNode<V>, leaf: Leaf<V>, depth: number): MapNode<V> {
   return { children: { ...node.children, [step]: child === undefined ? leaf : putAt(child, leaf, depth + 1) } }
 }
 
-/** Each of the keys is at or below this node. */
+/** Groups keys by the child in which they lie, below a branch of this depth. */
+function groupByStep(keys: readonly string[], depth: number): ReadonlyMap<string, readonly string[]> {
+  const keysByStep = new Map<string, string[]>()
+  for (const key of keys) {
+    const step = key.charAt(depth)
+    const group = keysByStep.get(step)
+    if (group === undefined) keysByStep.set(step, [key])
+    else group.push(key)
+  }
+  return keysByStep
+}
+
+/** Each of the keys must be at or below this node. Returns `null` if no entry is left. */
 function removeAt<V>(node: MapNode<V>, keys: readonly string[], depth: number): MapNode<V> | null {
   if ('key' in node) return null
+  const keysByStep = groupByStep(keys, depth)
   const children: Record<string, MapNode<V>> = {}
   for (const [step, child] of Object.entries(node.children)) {
-    const keysBelow = keys.filter((key) => key.charAt(depth) === step)
-    const rest = keysBelow.length === 0 ? child : removeAt(child, keysBelow, depth + 1)
-    if (rest !== null) children[step] = rest
+    const keysBelow = keysByStep.get(step)
+    const remainingChild = keysBelow === undefined ? child : removeAt(child, keysBelow, depth + 1)
+    if (remainingChild !== null) children[step] = remainingChild
   }
-  const left = Object.values(children)
-  if (left.length === 0) return null
+  const [firstChild, secondChild] = Object.values(children)
+  if (firstChild === undefined) return null
   // A branch with a single leaf is replaced by that leaf. So the shape depends only on the keys, and not on the order
   // of operations.
-  const only = left.length === 1 ? left[0] : undefined
-  if (only !== undefined && 'key' in only) return only
-  return { children }
+  const hasSingleLeaf = secondChild === undefined && 'key' in firstChild
+  return hasSingleLeaf ? firstChild : { children }
 }
 
 function* valuesOf<V>(node: MapNode<V>): Generator<V, void, void> {
