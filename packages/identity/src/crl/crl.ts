@@ -55,12 +55,22 @@ function encodeNumber(value: number): Uint8Array {
   return encodeUnsigned(bytesOfHex(hex.length % 2 === 0 ? hex : `0${hex}`))
 }
 
-// `thisUpdate` is often backdated for slow clocks, and no entry may be later than the CRL itself.
-// The reason code is omitted if the reason is "unspecified" (RFC 5280 section 5.3.1).
-function encodeEntry({ serial, at, reason }: CertificateEviction, thisUpdate: number): Uint8Array {
+/** The reason code is omitted if the reason is "unspecified" (RFC 5280 section 5.3.1). */
+function encodeEntryExtensions(reason: CertificateEviction['reason']): Uint8Array {
+  if (reason === 'unspecified') return new Uint8Array()
   const code = encodeElement(ENUMERATED, Uint8Array.of(REASON_CODES[reason]))
-  const extensions = reason === 'unspecified' ? [] : [encodeSequence(encodeExtension(REASON_CODE, code))]
-  return encodeSequence(encodeUnsigned(bytesOfHex(serial)), encodeTime(Math.min(at, thisUpdate)), ...extensions)
+  return encodeSequence(encodeExtension(REASON_CODE, code))
+}
+
+function encodeEntries(entries: readonly CertificateEviction[], thisUpdate: number): Uint8Array[] {
+  // Thousands of entries have only a few reasons, so each reason is encoded once.
+  const extensionsByReason = new Map<string, Uint8Array>()
+  return entries.map(({ serial, at, reason }) => {
+    const extensions = extensionsByReason.get(reason) ?? encodeEntryExtensions(reason)
+    extensionsByReason.set(reason, extensions)
+    // `thisUpdate` is often backdated for slow clocks, and no entry may be later than the CRL itself.
+    return encodeSequence(encodeUnsigned(bytesOfHex(serial)), encodeTime(Math.min(at, thisUpdate)), extensions)
+  })
 }
 
 /** Returns one entry for each serial number. The entries are sorted, so that equal evictions give equal CRLs. */
@@ -118,7 +128,7 @@ export async function createCrl(
     encodeExtension(AUTHORITY_KEY_ID, encodeSequence(encodeElement(implicit(0), subjectKeyId))),
     encodeExtension(CRL_NUMBER, encodeNumber(number)),
   )
-  const encoded = entries.map((entry) => encodeEntry(entry, thisUpdate))
+  const encoded = encodeEntries(entries, thisUpdate)
   const tbs = encodeSequence(
     encodeUnsigned(Uint8Array.of(VERSION_2)),
     algorithm,
