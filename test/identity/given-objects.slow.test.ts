@@ -46,10 +46,11 @@ const asking = { now, signal: new AbortController().signal }
 const block = await openCa({ store: memoryStore() })
 afterAll(() => block.close())
 
-const externalCa = (certificate: identity.Certificate) => {
+const externalCa = (certificate: identity.Certificate, trustedRoot = root) => {
   const body = Buffer.from(JSON.stringify({ success: true, result: { certificate: certificate.pem } }))
   const urls = [identity.parseCfsslUrl('https://ca.example/api/v1/cfssl/sign')]
-  return identity.openExternalAuthority({ ...trust, urls, http: { post: async () => ({ status: 200, body }) } })
+  const http = { post: async () => ({ status: 200, body }) }
+  return identity.openExternalAuthority({ ...trust, roots: [trustedRoot], urls, http })
 }
 const keyOf = async (chain: Promise<string>) => identity.parseCertificateChain(await chain)[0]?.publicKey
 
@@ -199,6 +200,89 @@ describe.each(Object.entries(REQUEST_CALLS))('%s with a request as an object', (
 
 describe.each(Object.entries(CERTIFICATE_CALLS))('%s with a certificate as an object', (_name, [parsed, call]) => {
   testCall(parsed, call, 'CERTIFICATE_MALFORMED')
+})
+
+const trustWith = (given: identity.Certificate) => ({ ...trust, roots: [given] })
+const domainsWith = (given: identity.Certificate) => ({ ...ports, domains: { rootsOf: () => [given] } })
+const trustDomain = identity.parseTrustDomain('shop.example')
+const spiffeBundle = (given: identity.Certificate) => ({ sequence: 1n, refreshHintMs: null, roots: [given] })
+const listHead = {
+  clusterId,
+  sequence: 1,
+  base: 0,
+  issuedAt: now - (now % 1000),
+  validUntil: now - (now % 1000) + HOUR_MS,
+}
+const list = await identity.signEvictionList({ ...listHead, evictions: [] }, { signer, chain: [] })
+
+/** These calls take a certificate that the host itself trusts, such as a root. */
+const OWN_CERTIFICATE_CALLS: typeof CERTIFICATE_CALLS = {
+  verifyPeer: [root, (given) => identity.verifyPeer([leaf], trustWith(given))],
+  'verifyPeer with the root in the chain': [root, (given) => identity.verifyPeer([leaf, root], trustWith(given))],
+  verifyPeerSync: [root, (given) => identity.verifyPeerSync([lower, intermediate], trustWith(given))],
+  verifyPath: [root, (given) => identity.verifyPath([leaf], { ...ports, roots: [given], purposes })],
+  verifySvid: [root, (given) => identity.verifySvid([leaf], domainsWith(given))],
+  federatedRoots: [
+    root,
+    (given) => {
+      const domains = identity.federatedRoots({ trustDomain, roots: [given] }, new Map())
+      return identity.verifySvidSync([leaf], { ...ports, domains })
+    },
+  ],
+  verifyOperator: [root, (given) => identity.verifyOperator([operator], trustWith(given))],
+  observePresented: [root, (given) => identity.observePresented([leaf], trustWith(given))],
+  selfIssuedBridges: [root, (given) => identity.selfIssuedBridges([leaf, crossSigned], trustWith(given))],
+  verifyIssued: [root, (given) => identity.verifyIssued(leaf, { ...trustWith(given), csr, grant })],
+  verifyCrossSigned: [
+    root,
+    (given) => identity.verifyCrossSigned(crossSigned, { ...trustWith(given), root: nextRoot }),
+  ],
+  'verifyCrossSigned for the new root': [
+    nextRoot,
+    (given) => identity.verifyCrossSigned(crossSigned, { ...trust, root: given }),
+  ],
+  verifyEvictionList: [
+    root,
+    (given) => identity.verifyEvictionList(list, { ...trustWith(given), view: identity.noEvictions }),
+  ],
+  crossSignRoot: [
+    root,
+    (given) =>
+      identity.crossSignRoot({ ...ports, root: nextRoot, issuer: given, signer, serial: ports.random.bytes(20) }),
+  ],
+  'ExternalAuthority.issue': [root, (given) => externalCa(leaf, given).issue(csr, grant, asking)],
+  'ExternalAuthority.crossSign': [
+    root,
+    (given) => externalCa(crossSigned, given).crossSign(nextRoot, nextSigner, asking),
+  ],
+  issueIntermediate: [manager, (given) => identity.issueIntermediate(ca, csr, { manager: given }, ports)],
+  managerOfIntermediate: [intermediate, identity.managerOfIntermediate],
+  rootIdOf: [root, identity.rootIdOf],
+  formatCertificateChain: [root, (given) => identity.formatCertificateChain([given])],
+  formatSpiffeBundle: [root, (given) => identity.formatSpiffeBundle(spiffeBundle(given))],
+}
+
+describe.each(Object.entries(OWN_CERTIFICATE_CALLS))(
+  "%s with a copy of the host's certificate",
+  (_name, [parsed, call]) => {
+    const run = async (given: unknown) => await call(given as identity.Certificate)
+
+    it('gives the same result', async () => {
+      const expected = await run(parsed)
+      for (const copy of [structuredClone(parsed), { ...parsed }]) expect(await run(copy)).toEqual(expected)
+    })
+
+    it('refuses a copy that has lost its bytes, or whose bytes are damaged', async () => {
+      await expect(run(JSON.parse(JSON.stringify(parsed)))).rejects.toThrow()
+      await expect(run({ der: parsed.der.slice(0, -1) })).rejects.toMatchObject({ name: 'IdentityError' })
+    })
+  },
+)
+
+it('still takes a root with all its fields as it is', async () => {
+  const fullCopy = allFieldsOf(root) as unknown as identity.Certificate
+  const { issuers } = await identity.verifyPath([leaf], { ...ports, roots: [fullCopy], purposes })
+  expect(issuers[0]).toBe(fullCopy)
 })
 
 it('refuses a copied bundle whose roots are not those of its pem', async () => {

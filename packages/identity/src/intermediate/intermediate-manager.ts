@@ -1,11 +1,12 @@
-import type { Certificate } from '../certificate/certificate.ts'
+import { type Certificate, withFields } from '../certificate/certificate.ts'
 import { holderOf } from '../certificate/name.ts'
 import { isNodeId, type NodeId } from '../certificate/node-identity.ts'
 import { isEvicted, type Membership } from '../membership/membership-state.ts'
 import { INTERMEDIATE_UNIT } from './intermediate-profile.ts'
 
 /** Returns the id of the manager to which an intermediate CA was issued. Returns `null` for any other certificate. */
-export function managerOfIntermediate({ isCa, subject }: Certificate): NodeId | null {
+export function managerOfIntermediate(intermediate: Certificate): NodeId | null {
+  const { isCa, subject } = withFields(intermediate)
   const holder = isCa ? holderOf(subject) : null
   return holder?.unit === INTERMEDIATE_UNIT && isNodeId(holder.common) ? holder.common : null
 }

@@ -1,5 +1,5 @@
 import { checkEpochMs, checkNumberType, equalBytes } from '@leastwise/base'
-import { type Certificate, toCertificate } from '../certificate/certificate.ts'
+import { type Certificate, toCertificate, withFields } from '../certificate/certificate.ts'
 import { AUTHORITY_KEY_ID, BASIC_CONSTRAINTS, KEY_USAGE, SUBJECT_KEY_ID } from '../certificate/extensions.ts'
 import { maySign } from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'
@@ -55,8 +55,9 @@ const HOUR_MS = 3_600_000
  * @see RFC 5280 sections 4.2.1.1 and 4.2.1.2
  */
 export async function crossSignRoot(options: CrossSignOptions): Promise<Certificate> {
-  const { issuer, signer, now, verifier, lifetimeMs = CROSS_SIGNED_LIFETIME_MS } = options
+  const { signer, now, verifier, lifetimeMs = CROSS_SIGNED_LIFETIME_MS } = options
   const root = toCertificate(options.root)
+  const issuer = withFields(options.issuer)
   checkEpochMs('now', now)
   checkNumberType('lifetimeMs', lifetimeMs)
   const serial = serialFrom(options.serial)

@@ -1,5 +1,5 @@
 import { formatHex } from '@leastwise/base'
-import type { Certificate } from '../certificate/certificate.ts'
+import { type Certificate, withFields } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
 
 /**
@@ -8,11 +8,12 @@ import { IdentityError } from '../errors.ts'
  * @throws {@link IdentityError} `AUTHORITY_UNFIT` for a certificate without one.
  */
 export function rootIdOf(root: Certificate): string {
-  if (root.subjectKeyId === null) {
+  const { subjectKeyId } = withFields(root)
+  if (subjectKeyId === null) {
     throw new IdentityError(
       'AUTHORITY_UNFIT',
       'the root has no subject key identifier, without which TLS cannot tell roots apart; create a root with that extension',
     )
   }
-  return formatHex(root.subjectKeyId)
+  return formatHex(subjectKeyId)
 }

@@ -2,7 +2,7 @@
 // signature instead. The proof starts at the key in the cluster's own record, and never at one that the request brings.
 
 import { copyArgument } from '@leastwise/base'
-import type { Certificate } from '../../certificate/certificate.ts'
+import { type Certificate, withFields } from '../../certificate/certificate.ts'
 import type { ClusterId, NodeId } from '../../certificate/node-identity.ts'
 import type { EvictionBook } from '../../eviction/eviction-book.ts'
 import type { Membership } from '../../membership/membership-state.ts'
@@ -93,7 +93,7 @@ export async function proveRecovery(request: RecoveryRequest, options: ProveReco
   const recordedSerial = linked === undefined ? serial : (node.serial ?? '')
   if (isNew) {
     const from = lastCertificateOf(node, recordedSerial, evictions)
-    const key = linked?.certificate ?? from
+    const key = linked === undefined ? from : withFields(linked.certificate)
     if (linked !== undefined && !(await isLinked(linked.keyLinks, { clusterId, nodeId, from, to: key }, verifier)))
       throw superseded()
     await verifyRecovery({ clusterId, nodeId, serial, challenge, csr }, signature, { key, verifier, digest })

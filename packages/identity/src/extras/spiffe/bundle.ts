@@ -1,5 +1,5 @@
 import { decodeBase64, encodeBase64, equalBytes } from '@leastwise/base'
-import { type Certificate, parseCertificate } from '../../certificate/certificate.ts'
+import { type Certificate, parseCertificate, withFields } from '../../certificate/certificate.ts'
 import { maySign } from '../../certificate/issuer-rules.ts'
 import { IdentityError } from '../../errors.ts'
 import { keyMembersOf } from './key-members.ts'
@@ -153,7 +153,7 @@ export function parseSpiffeBundle(document: string | Uint8Array): SpiffeBundle {
 }
 
 function formatKey(root: Certificate): string {
-  const members = Object.fromEntries(keyMembersOf(root))
+  const members = Object.fromEntries(keyMembersOf(withFields(root)))
   return JSON.stringify({ use: 'x509-svid', ...members, x5c: [decoder.decode(encodeBase64(root.der))] })
 }
 

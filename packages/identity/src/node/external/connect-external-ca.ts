@@ -2,7 +2,7 @@
 
 import { checkNotPolluted, copySettings } from '@leastwise/base'
 import { followRenewals } from '@leastwise/base/node'
-import type { Certificate } from '../../certificate/certificate.ts'
+import { type Certificate, withFields } from '../../certificate/certificate.ts'
 import { parseCfsslUrl } from '../../external/cfssl-url.ts'
 import { type ExternalAuthority, openExternalAuthority } from '../../external/external-authority.ts'
 import type { RequestAuthenticator } from '../../external/ports.ts'
@@ -39,7 +39,7 @@ export const connectExternalCa = (
   const { urls, serverRoots, client, authenticator } = followRenewals(copySettings(options), options, 'client')
   return openExternalAuthority({
     urls: urls.map(parseCfsslUrl),
-    http: httpsPost({ serverRoots: serverRoots ?? root.pem, identity: () => client ?? identity() }),
+    http: httpsPost({ serverRoots: serverRoots ?? withFields(root).pem, identity: () => client ?? identity() }),
     roots: [root],
     intermediates,
     verifier: systemVerifier,
