@@ -3,7 +3,7 @@
 import type { Duplex } from 'node:stream'
 import { errorCodeOf } from '@leastwise/base'
 import type { Emit } from '@leastwise/base/node'
-import { provenNodeOf } from '../../tls/peer-of.ts'
+import { provenNodeOf } from '../../tls/kept-verification.ts'
 import { socketOf } from './identity-servers.ts'
 import type { OpenIdentity } from './identity-types.ts'
 

@@ -4,7 +4,8 @@ import type { TLSSocket } from 'node:tls'
 import { observePresented } from '../../../extras/phased-rotation/observe.ts'
 import type { RootObservation } from '../../../rotation/rotation-messages.ts'
 import { systemVerifier } from '../../keys/signer.ts'
-import { certificateOf, type PeerTrust, presentedChain, provenChainOf } from '../../tls/peer-of.ts'
+import { provenChainOf } from '../../tls/kept-verification.ts'
+import { certificateOf, type PeerTrust, presentedChain } from '../../tls/peer-of.ts'
 
 /**
  * Returns under which root the peer of a connection has its certificate, for tracking a root rotation. It calls
