@@ -27,7 +27,7 @@ function towards(state: FoundedAuthority, change: Pick<Rotation, 'phase' | 'targ
   // In the phase `finishing`, the old root is dropped already. So a new rotation starts, and only the bridge remains.
   const before =
     state.rotation === null || state.rotation.phase === 'finishing'
-      ? planned(state.rotation?.policy ?? DEFAULT_ROTATION_POLICY, at)
+      ? planned(state.rotation?.policy ?? copyData(DEFAULT_ROTATION_POLICY), at)
       : state.rotation
   const aims = state.aims + 1
   const rotation: Rotation = {
