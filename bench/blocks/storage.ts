@@ -11,6 +11,8 @@ import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import pg from 'pg'
 import { startServers } from '../postgres/servers.ts'
 import type { Area, Row } from '../row.ts'
+import { largeFleet } from './large-fleet.ts'
+import { inBatches, stallOf } from './stalls.ts'
 
 const [JOINS, LARGE, JOBS] = [1000, 10_000, 100_000]
 const unlockKey = generateUnlockKey()
@@ -20,32 +22,6 @@ const row = (job: string, versus: string, value: number, unit: string, atMost?: 
   ...{ job, versus, value, unit, median: value, spread: 0 },
   ...(atMost === undefined ? {} : { atMost }),
 })
-
-async function inBatches(count: number, call: (at: number) => Promise<unknown>, size = 500): Promise<void> {
-  for (let from = 0; from < count; from += size)
-    await Promise.all(Array.from({ length: Math.min(size, count - from) }, async (_, at) => await call(from + at)))
-}
-
-/** Older versions of Node also count the threads of the garbage collector and of the cryptography. */
-function cpuMs(): number {
-  const { user, system } =
-    (process as { threadCpuUsage?: () => NodeJS.CpuUsage }).threadCpuUsage?.() ?? process.cpuUsage()
-  return (user + system) / 1000
-}
-
-/** Returns the CPU time of the work, and the longest CPU time between two turns of the event loop. */
-async function stallOf(work: () => Promise<unknown>): Promise<{ readonly longest: number; readonly all: number }> {
-  const [began, watch] = [cpuMs(), { longest: 0, isDone: false }]
-  const watching = (async () => {
-    for (let last = began; !watch.isDone; last = cpuMs()) {
-      await pause(1)
-      watch.longest = Math.max(watch.longest, cpuMs() - last)
-    }
-  })()
-  await work().finally(() => (watch.isDone = true))
-  await watching
-  return { longest: watch.longest, all: cpuMs() - began }
-}
 
 /** All joins start in one turn of the event loop, which is the worst case. */
 async function joinAtOnce(inner: Store): Promise<{ readonly calls: number; readonly stallMs: number }> {
@@ -124,7 +100,7 @@ async function* largeJournal(directory: string): AsyncGenerator<Row, void, void>
   yield row('opening that journal: longest stall', 'a directory', longest, 'ms')
 }
 
-/** What the storage of the blocks costs when many calls wait, and when the state is large. */
+/** What the storage of the blocks costs when many calls wait, and when the state or the fleet is large. */
 export const storage: Area = async function* () {
   const directory = mkdtempSync(join(tmpdir(), 'lw-'))
   try {
@@ -132,6 +108,7 @@ export const storage: Area = async function* () {
     yield* largeStates({ directory: join(directory, 'blocks') })
     yield* largeStates({ store: memoryStore() })
     yield* largeJournal(join(directory, 'journal'))
+    yield* largeFleet()
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }
