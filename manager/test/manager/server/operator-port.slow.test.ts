@@ -167,3 +167,14 @@ describe('the operator port', () => {
     expect(sockets.map(({ destroyed }) => destroyed).lastIndexOf(true)).toBe(0)
   })
 })
+
+it('a stop of the operator port cuts a client that is in its handshake', async () => {
+  const tls = serverContextOptions(await (await testCluster()).issue({ role: 'manager' }))
+  const server = createOperatorPort(tls, { identify: () => '', onRefused: vi.fn(), onRequest: vi.fn() })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', () => undefined)
+  onTestFinished(() => void client.destroy())
+  const [socket] = (await once(server, 'connection')) as [Socket]
+  server.close().closeAllConnections()
+  expect(socket.destroyed).toBe(true)
+})

@@ -71,6 +71,17 @@ function inTurn(socket: Socket, response: ServerResponse, start: () => void): vo
 /** The idle time after which TCP sends a keep-alive probe, as on the port for nodes. */
 const KEEP_ALIVE_MS = 30_000
 
+/** Node's `closeAllConnections` misses a connection in its handshake, which could then send requests after the stop. */
+function cutHandshakesAtHardStop(server: Server): void {
+  const sockets = new Set<Socket>()
+  server.on('connection', (socket: Socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
+  const closeHttpConnections = server.closeAllConnections.bind(server)
+  server.closeAllConnections = () => {
+    closeHttpConnections()
+    for (const socket of sockets) socket.destroy()
+  }
+}
+
 /**
  * Creates the HTTPS server for remote operators. The server enforces the connection limits, and forwards only the
  * requests of operators.
@@ -93,6 +104,7 @@ export function createOperatorPort(
     keepAliveInitialDelay: KEEP_ALIVE_MS,
   })
   shareConnections(server, { ...CONNECTION_LIMITS, nameOf: identify })
+  cutHandshakesAtHardStop(server)
   const firstCalls = new WeakMap<Socket, NodeJS.Timeout>()
   const refused = new WeakSet<Socket>()
   const anonymous = new WeakSet<Socket>()

@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
+import type { Socket } from 'node:net'
 import { type Address, type AnnounceNodeEvent, formatAddress } from '@leastwise/contract'
 import { guardedListen } from '@leastwise/identity/node/internal'
 import { shareConnections } from '@leastwise/swarm/node'
@@ -28,11 +29,15 @@ export async function serveIdentityEndpoint(
     if (peer !== null) sendJsonResponse(response, 200, { nodeId: peer.nodeId, role: peer.role })
   })
   shareConnections(server, { ...CONNECTION_LIMITS, nameOf: (socket) => tls.peerOf(socket)?.nodeId ?? '' })
+  // Node's `closeAllConnections` would miss a connection in its handshake, and that one would outlive the stop.
+  const sockets = new Set<Socket>()
+  server.on('connection', (socket: Socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
   tls.serve(server, { admit: (peer) => peer !== null })
   const { port } = await guardedListen(server, where)
   announce({ event: 'serving', address: formatAddress({ host: where.host, port }) })
   return () => {
     server.close()
     server.closeAllConnections()
+    for (const socket of sockets) socket.destroy()
   }
 }
