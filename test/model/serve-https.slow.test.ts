@@ -1,5 +1,7 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=100 npx vitest run test/model/serve-https
 import { once } from 'node:events'
+import type { Server } from 'node:https'
+import { connect } from 'node:net'
 import {
   type BlockEvent,
   type CaNode,
@@ -84,6 +86,16 @@ async function checkRecords(servers: readonly Awaited<ReturnType<typeof openServ
   for (const { identity } of workers) expect(identity.expiresAt < Date.now() + 3_601_000).toBe(identity.zone === 'web')
 }
 
+/** The close must end, although a client has not yet begun its handshake. */
+async function stopWhileConnecting(server: Server, origin: string): Promise<void> {
+  const client = connect(Number(new URL(origin).port), '127.0.0.1').on('error', () => undefined)
+  await Promise.all([once(server, 'connection'), once(client, 'connect')])
+  const closed = once(server, 'close')
+  server.close().closeAllConnections()
+  await closed
+  client.destroy()
+}
+
 /** Returns the calls that were made. */
 async function runSteps(sequence: readonly Step[]): Promise<readonly string[]> {
   const shared = memoryStore()
@@ -141,7 +153,7 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly string[]> {
       // At most one server is down, so each call must fail over to the other one.
       outage: async () => {
         if (!server.listening) await once(server.listen(Number(new URL(origin).port), '127.0.0.1'), 'listening')
-        else if (servers.every((each) => each.server.listening)) server.close().closeAllConnections()
+        else if (servers.every((each) => each.server.listening)) await stopWhileConnecting(server, origin)
       },
     }
     await calls[call]()
