@@ -7,6 +7,7 @@ import { drawTaskUser } from '../../../../packages/secrets/src/node/isolation/ta
 import { createSharedMemory } from '../../../../packages/secrets/src/node/worker/shared-memory.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
 
 const GRACE_MS = 15_000
 const WORKER = 'leastwise-0-a'
@@ -60,6 +61,24 @@ describe('what tasks leave in shared memory', requires('root'), () => {
     expect(entries()).toEqual([task.noteName, 'result'])
     await worker.makeRoom()
     expect(entries()).toEqual([])
+  })
+
+  it('causes one warning when it is removed, and none before', async () => {
+    const { beginTask, worker, makeRoomAfterGrace, directory } = setUp()
+    const warnings = collectWarnings('')
+    for (const names of [['first'], ['second'], []]) beginTask(...names).end()
+    await worker.makeRoom()
+    expect(warnings()).toEqual([])
+    await makeRoomAfterGrace()
+    await makeRoomAfterGrace()
+    expect(warnings()).toEqual([expect.stringContaining(`${directory} was full, so the files of ended tasks`)])
+  })
+
+  it('gets no note from a worker whose directory has a name of its own', () => {
+    const { worker, pathOf, entries } = setUp()
+    fs.mkdirSync(pathOf('shop'))
+    worker.noteUser(pathOf('shop'), drawTaskUser())
+    expect(entries()).toEqual(['shop'])
   })
 
   it('is removed whatever its names and modes are', async () => {
