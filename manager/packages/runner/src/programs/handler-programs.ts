@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process'
 import { constants } from 'node:os'
 import type { HandledTask, ProgramOutput, ProgramRunner, ProgramRunnerOptions } from '@leastwise/agent'
 import { joinSignals } from '@leastwise/base'
-import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '@leastwise/secrets/node/internal'
+import { type IsolationPlan, type RunningTask, startWatchedTask, type TaskExit } from '@leastwise/secrets/node/internal'
 import type { PlanProgram } from './plan-program.ts'
 
 // Limit: each stream of a program that a task's function starts. Beyond it: the rest is dropped.
@@ -50,7 +50,8 @@ export function createProgramRunner(planProgram: PlanProgram, options: ProgramRu
       throw stop.reason
     }
     const versions = secrets.versions()
-    const started = await startTask(planned, { stdio: ['ignore', 'pipe', 'pipe'] })
+    // With `startTask`, a program could outlive a worker that is killed during this start.
+    const started = await startWatchedTask(planned, ['ignore', 'pipe', 'pipe'])
     tracked.started(started, { level: planned.level, versions })
     const kill = (): void => {
       if (!terminated.has(started)) started.signal('SIGKILL')
