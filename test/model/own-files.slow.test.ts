@@ -1,5 +1,6 @@
 // Programs of two tasks start with the option `files`, get new files, and end. The model says that each program reads
-// the last files that it was given, and that the tmpfs holds the values of the running programs and no others.
+// the last files that it was given, and that the tmpfs holds the values of the running programs and no others. An
+// ephemeral program also finds no copy that another has made.
 //
 // A longer search: MODEL_SEED=7 MODEL_RUNS=100 npx vitest run test/model/own-files
 import { spawnSync } from 'node:child_process'
@@ -15,11 +16,14 @@ import { requires } from '../support/probes.ts'
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)
 const RUNS = Number(process.env['MODEL_RUNS'] ?? 2)
 const PRINT_FILES = 'while read -r line; do echo "files:" $(cd "$LEASTWISE_SECRETS_DIR" && cat /dev/null $(ls)); done'
+const COPY_TO_EMPTY_DIRECTORIES = `[ -z "$(find . /tmp -mindepth 1)" ] &&
+  cp -r "$LEASTWISE_SECRETS_DIR/." copy && cp -r copy /tmp/copy || echo 'found a copy'`
 
 const steps = fc.record({
   call: fc.constantFrom('update', 'update', 'bad update', 'exit', 'release'),
   taskId: fc.constantFrom('a', 'b'),
   names: fc.subarray(['key', 'pin']),
+  ephemeral: fc.boolean(),
 })
 type Step = typeof steps extends fc.Arbitrary<infer Value> ? Value : never
 type Files = Record<string, string>
@@ -52,12 +56,13 @@ async function runSteps(sequence: readonly Step[]): Promise<void> {
     return tasks.get(taskId)!
   }
 
-  for (const [at, { call, taskId, names }] of sequence.entries()) {
+  for (const [at, { call, taskId, names, ephemeral }] of sequence.entries()) {
     const files = Object.fromEntries(names.map((name) => [name, `value-${at}-${name}`]))
     const current = running.get(taskId)
     if (current === undefined) {
       const { start } = await taskOf(taskId)
-      running.set(taskId, { program: await start('sh', ['-c', PRINT_FILES], { files, stdio: 'pipe' }), files })
+      const script = ephemeral ? `${COPY_TO_EMPTY_DIRECTORIES}; ${PRINT_FILES}` : PRINT_FILES
+      running.set(taskId, { program: await start('sh', ['-c', script], { files, ephemeral, stdio: 'pipe' }), files })
     } else if (call === 'update') {
       await current.program.updateFiles!(files)
       current.files = files

@@ -48,6 +48,13 @@ describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd',
     expect(await listProcesses()).toContain('(docker-init)')
   })
 
+  it('gives a job an empty home, and removes its files there and in the shared directories', async () => {
+    const write = 'ls -A; cp /bin/true . && ./true && touch "$TMPDIR/a" /tmp/left /dev/shm/left && stat -c %a /tmp/left'
+    expect(await runJob(write)).toBe('600')
+    expect(await run("docker exec worker sh -c 'find /tmp -mindepth 1; find /dev/shm -name left'")).toBe('')
+    expect(await run('cat worker.log')).toContain('an ephemeral program only gets a temporary HOME')
+  })
+
   it('ends a job that exceeds the memory with a reason, and runs the next job', async ({ skip }) => {
     skip((await run("docker info --format '{{.MemoryLimit}}'")) !== 'true', 'this machine cannot limit memory')
     expect(await runJob('tail /dev/zero')).toContain('out of memory')

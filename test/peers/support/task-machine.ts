@@ -13,6 +13,8 @@ export interface Job extends StartOptions {
   readonly signal?: NodeJS.Signals
   /** This file is removed while the program starts. */
   readonly removes?: string
+  /** The worker gets SIGKILL at the program's first output. */
+  readonly killsWorker?: boolean
 }
 
 interface Machine {
@@ -22,6 +24,8 @@ interface Machine {
   readonly rights?: readonly string[]
   /** The worker's script, relative to the checkout. */
   readonly worker?: string
+  /** A script that root runs after the worker has ended in any way. */
+  readonly afterwards?: string
   readonly isFrozen?: boolean
   readonly valueBytes?: number
   readonly owner?: { readonly uid: number; readonly gid: number }
@@ -49,15 +53,15 @@ cd /`
 
 export const asUser = (id = 65_534): readonly string[] => [`--reuid=${id}`, `--regid=${id}`, '--clear-groups']
 
-/** Runs the jobs as tasks, and returns the output or the error of each, with the warnings of the worker. */
-export async function runJobs(machine: Machine, jobs: Readonly<Record<string, Job>>): Promise<Results> {
-  const { setup = '', rights = [], worker = 'test/peers/support/task-worker.mjs', ...more } = machine
+/** Runs the worker with these jobs, and returns all that the machine has printed. */
+export async function runMachine(machine: Machine, jobs: Readonly<Record<string, Job>> = {}): Promise<string> {
+  const { setup = '', afterwards, rights = [], worker = 'test/peers/support/task-worker.mjs', ...more } = machine
   const script = `${PRELUDE}
 main=/mnt/checkout/${worker}
 unset TMPDIR NODE_COMPILE_CACHE
 ${setup}
 /mnt/mount -t tmpfs -o mode=1777 test /tmp
-/mnt/setpriv ${rights.join(' ')} /usr/src/bin/node "$main" "$0"`
+/mnt/setpriv ${rights.join(' ')} /usr/src/bin/node "$main" "$0" ${afterwards === undefined ? '' : `|| :\n${afterwards}`}`
   const enter = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc']
   const { stdout } = await promisify(execFile)(
     'unshare',
@@ -68,5 +72,9 @@ ${setup}
       killSignal: 'SIGKILL',
     },
   )
-  return JSON.parse(stdout) as Results
+  return stdout
 }
+
+/** Runs the jobs as tasks, and returns the output or the error of each, with the warnings of the worker. */
+export const runJobs = async (machine: Machine, jobs: Readonly<Record<string, Job>>): Promise<Results> =>
+  JSON.parse(await runMachine(machine, jobs)) as Results

@@ -23,7 +23,7 @@ process.on('warning', ({ code, message }) => warnings.push(`${code}: ${message}`
 if (isFrozen) for (const { prototype } of [Object, Error, TypeError]) Object.freeze(prototype)
 
 async function run({ taskId, directory, start }) {
-  const { script, signal, removes, ...options } = jobs[taskId]
+  const { script, signal, removes, killsWorker, ...options } = jobs[taskId]
   let output = ''
   try {
     const program = await start('sh', ['-c', `exec 2>&1; ${script}`, 'sh', directory], { ...options, stdio: 'pipe' })
@@ -31,7 +31,8 @@ async function run({ taskId, directory, start }) {
     const { stdout, stderr } = program.child
     for (const stream of [stdout, stderr]) stream.on('data', (bytes) => (output += bytes))
     if (signal) stdout.once('data', () => program.signal(signal))
-    await once(program.child, 'close')
+    if (killsWorker) stdout.once('data', () => process.kill(process.pid, 'SIGKILL'))
+    await Promise.all([once(program.child, 'close'), program.exited])
   } catch (error) {
     output = `${error.code}: ${error.message}`
     throw error

@@ -30,8 +30,12 @@ describePeer('the files of a task', needs('ip'), () => {
     })
 
     it('reach a program whose account cannot be made', async () => {
-      const { outputs } = await runJobs({ setup: 'replace chown /usr/bin/false' }, { job: { script: READ_SECRET } })
-      expect(outputs).toEqual({ job: 'otter' })
+      const job = { script: `id -un >/dev/null 2>&1 || ${READ_SECRET}` }
+      const { outputs } = await runJobs(
+        { setup: 'replace grep /usr/bin/false' },
+        { job, ephemeral: { ...job, ephemeral: true } },
+      )
+      expect(outputs).toEqual({ job: 'otter', ephemeral: 'otter' })
     })
 
     it('need no temporary directory in a container, where a program never runs as the given owner', async () => {

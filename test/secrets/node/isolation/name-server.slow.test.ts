@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { CLOSED_VIEW } from '../../../../packages/secrets/src/node/isolation/isolation-script.ts'
+import { closedViewScript } from '../../../../packages/secrets/src/node/isolation/closed-view-script.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
@@ -28,9 +28,10 @@ describe('a task without root, if /etc/resolv.conf links out of its view', requi
     ['starts although the link is dangling', '/mnt/wsl/missing', '644', ''],
   ])('%s', (_, target, mode, expected) => {
     const script = join(tempDir(), 'view.sh')
-    writeFileSync(script, CLOSED_VIEW)
+    writeFileSync(script, closedViewScript())
     const machine = ['--mount', 'sh', '-c', ON_WSL, 'sh', target, mode]
-    const view = ['unshare', '--map-root-user', '--mount', '--pid', '--fork', 'sh', script, 'mount', '', '/', '0']
+    const viewArguments = ['mount', '', '', '/', 'mode=0755', '0']
+    const view = ['unshare', '--map-root-user', '--mount', '--pid', '--fork', 'sh', script, ...viewArguments]
     const task = ['sh', '-c', 'cat /etc/resolv.conf /mnt/wsl/other 2>/dev/null || :']
     expect(execFileSync('unshare', [...machine, ...view, ...task], { encoding: 'utf8' })).toBe(expected)
   })

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { CLOSED_VIEW } from '../../../../packages/secrets/src/node/isolation/isolation-script.ts'
+import { closedViewScript } from '../../../../packages/secrets/src/node/isolation/closed-view-script.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
@@ -12,9 +12,10 @@ describe('a task without root, on a machine with restricted mounts', requires('m
     ['/run/systemd/resolve', 'mount -n -t tmpfs -o nosuid,nodev,noexec none /run; mkdir -p /run/systemd/resolve'],
   ])('starts, and sees %s read-only', (directory, restrict) => {
     const script = join(tempDir(), 'view.sh')
-    writeFileSync(script, CLOSED_VIEW)
+    writeFileSync(script, closedViewScript())
     const machine = ['--mount', 'sh', '-ec', `${restrict}; exec "$@"`, 'sh']
-    const view = ['unshare', '--map-root-user', '--mount', '--pid', '--fork', 'sh', script, 'mount', '', '/', '0']
+    const viewArguments = ['mount', '', '', '/', 'mode=0755', '0']
+    const view = ['unshare', '--map-root-user', '--mount', '--pid', '--fork', 'sh', script, ...viewArguments]
     const mounts = execFileSync('unshare', [...machine, ...view, 'cat', '/proc/self/mountinfo'], { encoding: 'utf8' })
     expect(mounts).toContain(` ${directory} ro,nosuid,nodev,`)
   })

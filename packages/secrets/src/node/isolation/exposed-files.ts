@@ -6,8 +6,10 @@
 import { accessSync, constants, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { emitWarning, openDirectories } from '@leastwise/base/node'
-import { SIDE_SUFFIXES, SYSTEM_DIRECTORIES } from './isolation-script.ts'
-import { type IsolationRequest, isWithin } from './task-isolation.ts'
+import { SYSTEM_DIRECTORIES } from './closed-view-script.ts'
+import { SIDE_SUFFIXES } from './isolation-script.ts'
+import { isWithin } from './paths.ts'
+import type { IsolationRequest } from './task-isolation.ts'
 
 /** Returns the highest directory to which other users can walk up from this one, or null if it is closed to them. */
 function topOf(directory: string): string | null {

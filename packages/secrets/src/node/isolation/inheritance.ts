@@ -94,13 +94,20 @@ function freshKeyringCommand(): readonly string[] {
   return perl === null || call === undefined ? [] : [perl, '-e', FRESH_KEYRING, '--', String(call)]
 }
 
-/** Searches for the command as execvp(3) does, so that a missing command fails before any process is started. */
-export function checkCommand({ command, cwd, env }: Pick<IsolationPlan, 'command' | 'cwd' | 'env'>): void {
+type CommandSearch = Pick<IsolationPlan, 'command' | 'cwd' | 'env'>
+
+/** Returns the paths at which execvp(3) looks for a command, in their order. */
+export function commandCandidates({ command, cwd, env }: CommandSearch): readonly string[] {
   const directories = command.includes('/') ? [cwd] : (env['PATH'] ?? '/bin:/usr/bin').split(':')
+  return directories.map((directory) => resolve(cwd, directory, command))
+}
+
+/** Searches for the command as execvp(3) does, so that a missing command fails before any process is started. */
+export function checkCommand(search: CommandSearch): void {
   let fault: unknown
-  for (const directory of directories) {
+  for (const path of commandCandidates(search)) {
     try {
-      accessSync(resolve(cwd, directory, command), constants.X_OK)
+      accessSync(path, constants.X_OK)
       return
     } catch (error) {
       fault = error

@@ -1,51 +1,64 @@
 // The option `ephemeral` on a machine without namespaces, such as a Docker container or a Mac. No mount is possible
 // there, so a program gets a new `HOME` and `TMPDIR` in the machine's temporary directory, which are removed at its end.
+//
+// Both lie in a directory of the worker, here called the holder. A program with its own user cannot change the holder.
+// So it cannot put a link in the place of a path that root removes.
+//
+// Such a program may also have written to `/tmp` itself. A sweep removes what its user owns there. The programs of a
+// task may share that user, so the sweep waits for the last of them.
 
-import { chownSync, mkdirSync, mkdtempSync, realpathSync } from 'node:fs'
-import { rmdir } from 'node:fs/promises'
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, realpathSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { createSerialQueue } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
-import { DIE_FIRST } from '../isolation/isolation-script.ts'
-import { startTask } from '../processes/start-task.ts'
-import { PROGRAM_DIRECTORIES } from '../system-programs.ts'
+import { ephemeralPrelude } from '../isolation/ephemeral-isolation.ts'
+import { checkEnterable } from '../isolation/ephemeral-paths.ts'
+import { isWithin, locate } from '../isolation/paths.ts'
+import type { TaskUser } from '../isolation/view.ts'
 import type { ProgramRequest } from './program-request.ts'
-import type { ProgramFiles } from './task-files.ts'
+import { directoriesIn, emptyHolders, listTemporaryEntries, removeEmptyHolder, sweep } from './temporary-files.ts'
 
-type User = ProgramFiles['user']
-type Program = readonly [request: ProgramRequest, files: ProgramFiles]
+export interface TemporaryHome {
+  /** The request that starts the program with this home. */
+  readonly request: ProgramRequest
+  /** Call it once, when the program has ended or has failed to start. */
+  readonly remove: () => Promise<void>
+}
 
-/** Gives an ephemeral program a home, which its `files.release` removes. Call it for the task's other programs too. */
-export type ProvideHome = (...program: Program) => Promise<Program>
+/** The homes of one task's programs. */
+export interface TemporaryHomes {
+  /** Call it for each program. One that is not ephemeral gets no home, and its user's files then stay. */
+  readonly provide: (request: ProgramRequest, user: TaskUser | undefined) => Promise<TemporaryHome | undefined>
+}
 
-const WARNING =
-  'task.start: this machine has no mount namespaces, so an ephemeral program only gets a temporary HOME and TMPDIR; it shares /tmp and /dev/shm, and its files may be on a disk, where they stay if the worker is killed'
+/** What the task's programs with one user have done so far. */
+interface Usage {
+  readonly user: TaskUser | undefined
+  runningPrograms: number
+  /** Whether one of them was not ephemeral. */
+  hasLastingFiles: boolean
+  /** The entries of the temporary directories that the host has given to this user. */
+  readonly givenEntries: Set<string>
+  /** The holders of ended programs that are not removed yet. */
+  endedHolders: readonly string[]
+}
+
+const GROUP_LISTS = 0o750
+const PRIVATE = 0o700
+
 let hasWarned = false
 
-const REMOVAL_TIMEOUT_MS = 60_000
-/**
- * A program may have taken its own permissions from a directory. A file keeps its mode, because it may be a hard link.
- * `find` follows no symbolic link, and `-xdev` spares a volume that the program has left mounted.
- */
-const REMOVE = `for each; do
-  find "$each" -xdev -type d ! -perm -500 -exec chmod u+rwx {} ";" -o -type d ! -perm -200 -exec chmod u+w {} +
-  find "$each" -xdev -delete
-done`
-const REMOVE_ALL_OWN = `find /tmp/ /var/tmp/ /dev/shm/ -maxdepth 1 -user "$(id -u)" -print0 | xargs -0 sh -c '${REMOVE}' sh`
-
-/** The removal runs as the program's user, so no link can lead it to the files of others. */
-async function removeAs(user: User, script: string, path: string): Promise<void> {
-  const env = { PATH: PROGRAM_DIRECTORIES.join(':') }
-  const plan = { command: 'sh', args: ['-c', script, 'sh', path], env, cwd: '/', secretsDirectory: '' }
-  const removal = await startTask({ ...plan, ...user, level: user ? 'uid' : 'directory', sharesUser: true })
-  const timer = setTimeout(() => removal.signal('SIGKILL'), REMOVAL_TIMEOUT_MS)
-  await removal.exited.finally(() => clearTimeout(timer))
-  // The user cannot remove the directory itself from a `/tmp` that is closed to it.
-  await rmdir(path).catch(() => undefined)
+function warnOnce(): void {
+  if (hasWarned) return
+  hasWarned = true
+  emitWarning(
+    'task.start: this machine has no mount namespaces, so an ephemeral program only gets a temporary HOME and TMPDIR; it shares /tmp and /dev/shm, and its files may be on a disk, where they stay if the worker is killed',
+    { code: 'LEASTWISE_SHARE' },
+  )
 }
 
 /** The worker's own `TMPDIR` may be closed to other users. In a read-only container, only `/dev/shm` is writable. */
-function makeDirectory(user: User): string {
+function createEmptyHolder(user: TaskUser | undefined): string {
   if (user === undefined) return realpathSync(mkdtempSync(`${tmpdir()}/ephemeral-`))
   try {
     return mkdtempSync('/tmp/ephemeral-')
@@ -54,36 +67,91 @@ function makeDirectory(user: User): string {
   }
 }
 
-function withHomeIn(directory: string, request: ProgramRequest, user: User): ProgramRequest {
-  const own = { HOME: `${directory}/home`, TMPDIR: `${directory}/tmp` }
-  for (const path of Object.values(own)) mkdirSync(path, 0o700)
-  // `directory` comes last, so that the user cannot put a link in the place of the others.
-  if (user) for (const path of [...Object.values(own), directory]) chownSync(path, user.uid, user.gid)
-  const args = ['-c', `${DIE_FIRST}; umask 077; exec "$@"`, 'sh', request.command, ...request.args]
-  const cwd = request.startsInHome ? own.HOME : request.cwd
-  return { ...request, command: '/bin/sh', args, cwd, startsInHome: false, env: { ...own, ...request.env } }
+function createHolder(user: TaskUser | undefined): string {
+  const holder = createEmptyHolder(user)
+  const directories = Object.values(directoriesIn(holder))
+  try {
+    for (const path of directories) mkdirSync(path, PRIVATE)
+    if (user === undefined) return holder
+    for (const path of directories) chownSync(path, user.uid, user.gid)
+    chownSync(holder, -1, user.gid)
+    chmodSync(holder, GROUP_LISTS)
+    return holder
+  } catch (error) {
+    removeEmptyHolder(holder)
+    throw error
+  }
 }
 
-/** Returns the function for the programs of one task. */
-export function createTemporaryHomes(): ProvideHome {
-  /** A removal must not meet the home of the task's next program. */
-  const inTurn = createSerialQueue()
-  /** For each user, the number of programs whose files must stay: those that run, and those that are not ephemeral. */
-  const keepers = new WeakMap<object, number>()
-  const count = (user: User, change: number): number | undefined =>
-    user && keepers.set(user, (keepers.get(user) ?? 0) + change).get(user)
+/** Puts a shell before the command. The umask keeps private what the program writes outside its home. */
+function withHome(request: ProgramRequest, holder: string, cwd: string): ProgramRequest {
+  const variables = directoriesIn(holder)
+  const prelude = ephemeralPrelude(request.startsInHome ? variables.HOME : cwd)
+  const script = `${prelude.text}unset OLDPWD\numask 077\nexec "$@"`
+  const args = ['-c', script, 'sh', ...prelude.args, request.command, ...request.args]
+  return { ...request, command: '/bin/sh', args, cwd: '/', env: { ...variables, ...request.env } }
+}
 
-  return async (request, files) =>
-    await inTurn(async () => {
-      const { user } = files
-      const directory = request.isEphemeral ? makeDirectory(user) : undefined
-      count(user, 1)
-      if (directory === undefined) return await Promise.resolve([request, files])
-      if (!hasWarned) emitWarning(WARNING, { code: 'LEASTWISE_SHARE' })
-      hasWarned = true
-      const remove = async (): Promise<void> =>
-        await removeAs(user, count(user, -1) === 0 ? REMOVE_ALL_OWN : REMOVE, directory)
-      const release = async (): Promise<void> => await inTurn(remove).finally(files.release)
-      return [withHomeIn(directory, request, user), { ...files, release }]
-    })
+/**
+ * Returns the entries that the host has given to a user, such as a workspace. While a program runs, an entry may also
+ * be that program's, so it counts only if the request names it.
+ */
+function findGivenEntries({ cwd, share }: ProgramRequest, user: TaskUser, runningPrograms: number): readonly string[] {
+  const entries = listTemporaryEntries(user)
+  if (runningPrograms === 0) return entries
+  const namedPaths = [cwd, ...share].map((path) => locate(path).real)
+  return entries.filter((entry) => namedPaths.some((path) => isWithin(path, [locate(entry).real])))
+}
+
+async function removeFilesOfProgram(usage: Usage, holder: string): Promise<void> {
+  const { user } = usage
+  usage.runningPrograms -= 1
+  usage.endedHolders = [...usage.endedHolders, holder]
+  await emptyHolders(usage.endedHolders, user)
+  usage.endedHolders = usage.endedHolders.filter((path) => !removeEmptyHolder(path))
+  // Until the user's last program has ended, a process that has left its group may still write.
+  if (usage.runningPrograms > 0) return
+  if (user !== undefined && !usage.hasLastingFiles) await sweep(user, [...usage.givenEntries])
+  const leftHolders = usage.endedHolders.join(' and ')
+  usage.endedHolders = []
+  if (leftHolders !== '') throw new Error(`an ephemeral program has left files in ${leftHolders}; remove them yourself`)
+}
+
+const newUsage = (user: TaskUser | undefined): Usage => ({
+  user,
+  runningPrograms: 0,
+  hasLastingFiles: false,
+  givenEntries: new Set(),
+  endedHolders: [],
+})
+
+export function createTemporaryHomes(): TemporaryHomes {
+  /** A sweep must not meet the files of the task's next program. */
+  const inTurn = createSerialQueue()
+  const usageOfWorkersUser = newUsage(undefined)
+  /** Programs with the same user get the same object for it. */
+  const usages = new WeakMap<TaskUser, Usage>()
+
+  const usageOf = (user: TaskUser | undefined): Usage => {
+    if (user === undefined) return usageOfWorkersUser
+    const usage = usages.get(user) ?? newUsage(user)
+    usages.set(user, usage)
+    return usage
+  }
+  const provide = (request: ProgramRequest, user: TaskUser | undefined): TemporaryHome | undefined => {
+    const usage = usageOf(user)
+    if (!request.isEphemeral) {
+      usage.hasLastingFiles = true
+      return undefined
+    }
+    const cwd = user === undefined ? request.cwd : checkEnterable(request.cwd, user)
+    const givenEntries = user === undefined ? [] : findGivenEntries(request, user, usage.runningPrograms)
+    for (const entry of givenEntries) usage.givenEntries.add(entry)
+    const holder = createHolder(user)
+    usage.runningPrograms += 1
+    warnOnce()
+    const remove = async (): Promise<void> => await inTurn(async () => await removeFilesOfProgram(usage, holder))
+    return { request: withHome(request, holder, cwd), remove }
+  }
+  return { provide: async (request, user) => await inTurn(async () => await Promise.resolve(provide(request, user))) }
 }

@@ -1,0 +1,125 @@
+// Lists the mounts of the closed view, in which a task sees only the system's directories and the shared ones. The view
+// is built below `VIEW_ROOT`, which then becomes the task's root.
+//
+// `MADE` is the mount option that creates a missing mount point.
+
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
+import { unavailable } from '../system-error.ts'
+import {
+  closedViewScript,
+  EMPTY_FILE,
+  ephemeralClosedViewScript,
+  SYSTEM_DIRECTORIES,
+  VIEW_ROOT,
+} from './closed-view-script.ts'
+import { MADE } from './isolation-script.ts'
+import { isWithin, locate } from './paths.ts'
+import type { View, ViewRequest } from './view.ts'
+
+/** Formats one line of fstab(5). ASCII white space separates the fields, so it is escaped inside a field. */
+const mountLine = (source: string, target: string, type: string, options: string): string =>
+  [source, target, type, options]
+    .map((field) =>
+      field.replace(/[\t-\r \\#]/g, (character) => `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`),
+    )
+    .join(' ')
+
+/** Covers a directory with an empty tmpfs, and a file with `emptyFile`. */
+function hidingLine(path: string, emptyFile: string): string {
+  if (locate(path).isDirectory) return mountLine('hidden', path, 'tmpfs', 'size=64k,mode=0755')
+  return mountLine(emptyFile, path, 'none', 'bind')
+}
+
+/** The task's `/proc` is a new mount, without the directories of the machine's processes. It covers `EMPTY_FILE`. */
+function hidingLinesInProc(hide: readonly string[]): readonly string[] {
+  const isOfProcess = (path: string): boolean => /^\/proc\/\d/.test(path)
+  return hide
+    .filter((path) => isWithin(path, ['/proc']) && !isOfProcess(path))
+    .map((path) => hidingLine(path, '/dev/null'))
+}
+
+/** Returns `path` and the directories above it, as far as they lie below `top`. */
+function directoriesUpTo(top: string, path: string): readonly string[] {
+  const directories: string[] = []
+  for (let directory = path; directory.startsWith(`${top}/`); directory = dirname(directory))
+    directories.push(directory)
+  return directories
+}
+
+/**
+ * Returns the mounts that pin directories inside `shared`. To pin a directory is to keep the task from renaming it.
+ * The task could otherwise put a file or a link of its own in the place of a hidden path or another shared directory.
+ *
+ * Linux renames no directory that is a mount point anywhere in the namespace. So the shared directory is mounted a
+ * second time, as `copy`, and each pinned directory gets a small tmpfs there. The task's `/proc` covers that copy
+ * later. The task itself sees no mount on these directories, so it can still move files between them.
+ *
+ * @param index - Gives the copy of each shared directory its own path.
+ * @param pinned - The real paths of the directories to pin. Their parents below `shared` are pinned too.
+ */
+function pinningLines(
+  shared: string,
+  index: number,
+  pinned: readonly string[],
+  hidden: readonly string[],
+): readonly string[] {
+  const { real } = locate(shared)
+  const onTheWay = new Set(pinned.flatMap((path) => directoriesUpTo(real, path)))
+  // A tmpfs covers all mount points below it. So children come before their parents, and the hidden paths, which are
+  // covered already, are left out.
+  const deepestFirst = [...onTheWay].filter((path) => !isWithin(path, hidden)).sort((a, b) => b.length - a.length)
+  if (deepestFirst.length === 0) return []
+  const copy = `${VIEW_ROOT}/proc/${index}`
+  return [
+    mountLine(real, copy, 'none', `rbind,${MADE}`),
+    ...deepestFirst.map((path) => mountLine('pinned', join(copy, relative(real, path)), 'tmpfs', 'size=4k')),
+  ]
+}
+
+/** Returns the mounts of the secrets, the hidden paths and the shared directories, in their order. */
+function ownLines({ deliveryRoot, source, place, command, cwd, hide, share }: ViewRequest): readonly string[] {
+  const givenPaths = [...new Set([...share, cwd].map((path) => resolve(path)))].filter((path) => path !== '/')
+  // A directory inside another shared one is visible already, and gets no mount of its own. Such a mount would be
+  // unsafe, because an earlier task may have replaced the directory by a link to any place.
+  const shared = givenPaths.filter((path) => !isWithin(dirname(path), givenPaths))
+  // The view has nothing of the machine's `VIEW_ROOT`, and the script has covered it already.
+  const hidden = [deliveryRoot, ...hide.filter((path) => !isWithin(path, [VIEW_ROOT]))]
+  // The task must not rename these directories. A hidden path is a mount point, so only its parents need a pin.
+  // An entry of `share` may lie inside another one, and so have no mount. It therefore needs a pin itself.
+  const pinned = [...hidden.map((path) => dirname(locate(path).real)), ...share.map((path) => locate(path).real)]
+  if (isAbsolute(command) && !isWithin(resolve(command), [...SYSTEM_DIRECTORIES, ...shared]))
+    throw unavailable(
+      'the command is outside the directories that tasks of a non-root worker can see; share its directory with the tasks, or run the worker as root',
+    )
+  // The mount of a shared directory above `place` would cover the secrets. In that case, they are first mounted at a
+  // temporary path below `/proc`, and get to `place` after that mount.
+  const isCovered = isWithin(place, shared)
+  const firstMountPoint = isCovered ? `${VIEW_ROOT}/proc/own` : VIEW_ROOT + place
+  return [
+    mountLine(source, firstMountPoint, 'none', `bind,ro,nosuid,nodev,noexec,${MADE}`),
+    // Hide these at their original paths, so that they are also hidden inside a shared parent directory.
+    ...hidden.map((path) => hidingLine(path, EMPTY_FILE)),
+    ...shared.flatMap((path, index) => pinningLines(path, index, pinned, hidden)),
+    ...shared.map((path) => mountLine(path, VIEW_ROOT + path, 'none', `rbind,${MADE}`)),
+    ...(isCovered ? [mountLine(firstMountPoint, VIEW_ROOT + place, 'none', `bind,${MADE}`)] : []),
+  ]
+}
+
+function viewWith(script: string, request: ViewRequest, rootOptions: string): View {
+  const { mount, cwd, hide } = request
+  const own = ownLines(request).join('\n')
+  const inProc = hidingLinesInProc(hide).join('\n')
+  // The script gets the hidden files once more, to cover the files that SQLite keeps beside them.
+  const files = hide.map(locate).flatMap(({ real, isDirectory }) => (isDirectory ? [] : [real]))
+  return {
+    text: script,
+    args: [mount, own, inProc, cwd, rootOptions, String(files.length), ...files],
+    mountsProc: true,
+  }
+}
+
+export const closedView = (request: ViewRequest): View => viewWith(closedViewScript(), request, 'mode=0755')
+
+/** @param limits - The options that limit the tmpfs with the home and the temporary directories. */
+export const ephemeralClosedView = (request: ViewRequest, limits: string): View =>
+  viewWith(ephemeralClosedViewScript(), request, `mode=0755,${limits}`)

@@ -1,0 +1,134 @@
+// The open view, in which a task sees the machine's files, except for the hidden paths and the secrets of other tasks.
+// It is for a task that has its own user, or that has no option `share`.
+//
+// The script may run as the superuser. So it mounts nothing from `share` or `cwd`, where an earlier task may have left
+// a link that leads past a private directory.
+
+import { join } from 'node:path'
+import { FIND_SPARE, hideSideFiles, MADE, printPasswd, RUN } from './isolation-script.ts'
+import { TASK_USER_RANGE } from './task-user.ts'
+import { type TaskUser, TEMPORARY_DIRECTORIES, type View, type ViewRequest } from './view.ts'
+
+/**
+ * Reads the arguments, and covers the hidden paths. The spare descriptor keeps the task's directory reachable while its
+ * parent is hidden.
+ *
+ * - `$1`: the mount program
+ * - `$2`: the task's directory
+ * - `$3`: the path at which the task sees that directory
+ * - `$4`: the working directory
+ * - `$5`: the mount point of a tmpfs for the task's account
+ * - `$6`: the options of that tmpfs
+ * - `$7`: the home, or an empty string
+ * - `$8`: `UID:GID`
+ * - `$9`: the number of hidden paths, which follow it
+ */
+const coverHiddenPaths = (): string => `set -eu
+mount=$1 place=$3 cwd=$4 account=$5 options=$6 home=$7 ids=$8 hidden=$9
+${FIND_SPARE}
+eval "exec $spare<"'"$2"'
+shift 9
+PATH=/usr/sbin:/usr/bin:/sbin:/bin
+while [ "$hidden" -gt 0 ]; do
+  if [ -d "$1" ]; then
+    "$mount" -n -t tmpfs -o size=64k,mode=0755,nosuid,nodev,noexec tmpfs "$1"
+  else
+    "$mount" -n --bind /dev/null "$1"
+    ${hideSideFiles('/dev/null')}
+  fi
+  shift
+  hidden=$((hidden - 1))
+done`
+
+const PLACE_SECRETS = `[ -d "$place" ] || (umask 022 && mkdir -p "$place")
+"$mount" -n --no-canonicalize --bind "/proc/self/fd/$spare" "$place"
+"$mount" -n -o remount,bind,ro,nosuid,nodev,noexec "$place"`
+
+/** Mounts the tmpfs of the account, and enters it. Its path may be covered later, but `/proc/self/cwd` still leads there. */
+const ENTER_ACCOUNT = 'umask 022 && "$mount" -n -t tmpfs -o "$options" tmpfs "$account" && cd "$account"'
+
+/**
+ * Writes copies of `/etc/passwd` and `/etc/group` with entries for the task, and prints the lines of fstab(5) that mount
+ * them. `cp` gives the second copy the mode of its original, so a private list of groups stays private.
+ */
+const printAccountMounts = (): string => `${printPasswd('$ids', '$home')} >passwd &&
+      echo '/proc/self/cwd/passwd /etc/passwd none bind'
+    cp /etc/group group && { grep -a '' /etc/group && echo "leastwise-task:x:\${ids#*:}:"; } >group &&
+      echo '/proc/self/cwd/group /etc/group none bind'`
+
+/** Each process adds to the cost of a start, so one call makes all mounts that the file `mounts` lists. */
+const MOUNT_LISTED = '"$mount" -n --no-canonicalize -a -T mounts'
+
+/**
+ * Gives the user `$ids` an account and the directory `$home`. Tools copy secrets into their home, so it is a tmpfs that
+ * ends with the namespace. Most programs need neither, so a failure is accepted.
+ */
+const addAccount = (): string => `[ -z "$home" ] || (
+  ${ENTER_ACCOUNT} || exit
+  {
+    echo "tmpfs /proc/self/cwd/home tmpfs mode=0700,uid=\${ids%:*},gid=\${ids#*:},nosuid,nodev,${MADE}"
+    ${printAccountMounts()}
+  } >mounts
+  ${MOUNT_LISTED}
+) 2>/dev/null || :`
+
+/**
+ * Gives the user `$ids` an account, the directory `$home` and temporary directories, all on one tmpfs. Only the account
+ * may fail. The home is mounted last, because its path may lie below a temporary directory.
+ */
+const addEphemeralAccount = (): string => `(
+  ${ENTER_ACCOUNT} || exit
+  {
+    ${printAccountMounts()}
+  } >mounts 2>/dev/null || :
+  ${MOUNT_LISTED} 2>/dev/null || :
+  mkdir -p -m 1777 ${TEMPORARY_DIRECTORIES.map((path) => `.${path}`).join(' ')}
+  mkdir -m 700 home
+  chown "$ids" home
+  for each in ${TEMPORARY_DIRECTORIES.join(' ')}; do
+    [ ! -d "$each" ] || "$mount" -n --no-canonicalize --bind "/proc/self/cwd$each" "$each"
+  done
+  "$mount" -n --no-canonicalize --bind -o ${MADE} /proc/self/cwd/home "$home"
+)`
+
+/** This directory exists only in the task's namespace. No task id starts with a dot. */
+const accountIn = (deliveryRoot: string): string => join(deliveryRoot, '.account')
+
+/** The usual home of a task with its own user. */
+export const homeIn = (deliveryRoot: string): string => join(accountIn(deliveryRoot), 'home')
+
+const ACCOUNT_OPTIONS = `mode=0755,nosuid,nodev,${MADE}`
+
+interface Account {
+  readonly user: TaskUser
+  /** With an empty string, the task gets no account. */
+  readonly home: string
+  /** The options of the account's tmpfs. */
+  readonly options: string
+}
+
+function viewWith(steps: readonly string[], request: ViewRequest, { user, home, options }: Account): View {
+  const { mount, deliveryRoot, source, place, cwd, hide } = request
+  const accountArguments = [accountIn(deliveryRoot), options, home, `${user.uid}:${user.gid}`]
+  const hidden = [deliveryRoot, ...hide]
+  const args = [mount, source, place, cwd, ...accountArguments, String(hidden.length), ...hidden]
+  return { text: steps.join('\n'), args, mountsProc: false }
+}
+
+/** A task without its own user counts as id 0 here. */
+export function openView(request: ViewRequest, user: TaskUser = { uid: 0, gid: 0 }): View {
+  // Only an id from the ranges for tasks gets a home and an account. A lower id may have an account on the machine.
+  const home = user.uid >= TASK_USER_RANGE.first ? homeIn(request.deliveryRoot) : ''
+  const steps = [coverHiddenPaths(), PLACE_SECRETS, addAccount(), RUN]
+  return viewWith(steps, request, { user, home, options: ACCOUNT_OPTIONS })
+}
+
+/**
+ * The open view with temporary directories of its own. The secrets come last, because their path may lie below those.
+ *
+ * @param limits - The options that limit the tmpfs with the home and the temporary directories.
+ */
+export function ephemeralOpenView(request: ViewRequest, user: TaskUser, home: string, limits: string): View {
+  const steps = [coverHiddenPaths(), addEphemeralAccount(), PLACE_SECRETS, RUN]
+  return viewWith(steps, request, { user, home, options: `${ACCOUNT_OPTIONS},${limits}` })
+}

@@ -1,0 +1,90 @@
+// Removes the files of ephemeral programs on a machine without namespaces. `temporary-homes.ts` decides when.
+//
+// A holder is the worker's directory with one program's `HOME` and `TMPDIR`. Each removal of files runs as the program's
+// user, so no link can lead it to the files of others. The worker itself removes only empty directories that it has made.
+
+import { existsSync, lstatSync, readdirSync, rmdirSync } from 'node:fs'
+import { type TaskUser, TEMPORARY_DIRECTORIES } from '../isolation/view.ts'
+import { startTask } from '../processes/start-task.ts'
+import { PROGRAM_DIRECTORIES } from '../system-programs.ts'
+
+const REMOVAL_TIMEOUT_MS = 60_000
+
+/**
+ * Deletes its arguments. The first `find` opens the directories from which a program has taken its own permissions. A
+ * file keeps its mode, because it may be a hard link. `find` follows no symbolic link, and `-xdev` spares a volume that
+ * the program has left mounted.
+ */
+const REMOVE_SCRIPT = `for each; do
+  find "$each" -xdev -type d ! -perm -500 -exec chmod u+rwx {} ";" -o -type d ! -perm -200 -exec chmod u+w {} +
+  find "$each" -xdev -delete
+done`
+
+/** Returns the program's directories in a holder, by the names of their variables. */
+export const directoriesIn = (holder: string): Readonly<Record<'HOME' | 'TMPDIR', string>> => ({
+  HOME: `${holder}/home`,
+  TMPDIR: `${holder}/tmp`,
+})
+
+/** Without a user, the command runs as the worker's. */
+async function runAs(user: TaskUser | undefined, command: string, args: readonly string[]): Promise<void> {
+  const env = { PATH: PROGRAM_DIRECTORIES.join(':') }
+  const level = user === undefined ? 'directory' : 'uid'
+  // With `sharesUser`, the end of this command kills no other program of the user.
+  const removal = await startTask({
+    level,
+    command,
+    args,
+    env,
+    cwd: '/',
+    secretsDirectory: '',
+    ...user,
+    sharesUser: true,
+  })
+  const timer = setTimeout(() => removal.signal('SIGKILL'), REMOVAL_TIMEOUT_MS)
+  await removal.exited.finally(() => clearTimeout(timer))
+}
+
+/** The removal begins at each holder, so it also spares a volume that is mounted on the home itself. */
+export async function emptyHolders(holders: readonly string[], user: TaskUser | undefined): Promise<void> {
+  await runAs(user, 'sh', ['-c', REMOVE_SCRIPT, 'sh', ...holders])
+}
+
+/** Returns whether the holder is gone. */
+export function removeEmptyHolder(holder: string): boolean {
+  for (const path of [...Object.values(directoriesIn(holder)), holder]) {
+    try {
+      rmdirSync(path)
+    } catch {
+      // The directory is gone already, or has files. The result tells which.
+    }
+  }
+  return !existsSync(holder)
+}
+
+function listEntriesOf(directory: string, uid: number): readonly string[] {
+  try {
+    const paths = readdirSync(directory).map((name) => `${directory}/${name}`)
+    return paths.filter((path) => lstatSync(path, { throwIfNoEntry: false })?.uid === uid)
+  } catch {
+    // The machine lacks this directory.
+    return []
+  }
+}
+
+/** Returns the paths that a user owns directly in the machine's temporary directories. */
+export const listTemporaryEntries = ({ uid }: TaskUser): readonly string[] =>
+  TEMPORARY_DIRECTORIES.flatMap((directory) => listEntriesOf(directory, uid))
+
+const escapePattern = (path: string): string => path.replace(/[*?[\\]/g, '\\$&')
+
+/** Removes what a user owns directly in the machine's temporary directories, except for the paths in `spared`. */
+export async function sweep(user: TaskUser, spared: readonly string[]): Promise<void> {
+  // The slash makes `find` follow a directory that is a link.
+  const directories = TEMPORARY_DIRECTORIES.map((directory) => `${directory}/`)
+  const ownEntries = [...directories, '-mindepth', '1', '-maxdepth', '1', '-user', String(user.uid)]
+  const exceptions = spared.flatMap((path) => ['!', '-path', escapePattern(path)])
+  // `-exec` cannot run the script, because `find` would replace each `{}` in it.
+  const removeFound = 'find "$@" -print0 | xargs -0 sh -c "$0" sh'
+  await runAs(user, 'sh', ['-c', removeFound, REMOVE_SCRIPT, ...ownEntries, ...exceptions])
+}

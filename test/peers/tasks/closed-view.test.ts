@@ -1,0 +1,47 @@
+import { describe, expect, it } from 'vitest'
+import { requires } from '../../support/probes.ts'
+import { ENTER_ROOT_WITH_OLD } from '../../support/root-with-old.ts'
+import { describePeer, needs } from '../support/needs.ts'
+import { asUser, runJobs, runMachine } from '../support/task-machine.ts'
+
+describePeer('a program of a worker without root', needs('ip'), () => {
+  describe.each([false, true])('with ephemeral: %s', requires('mount', 'user namespaces'), (ephemeral) => {
+    it('reads the files in a cwd or a share at or below /old, and they stay', async () => {
+      const job = { script: 'cat /old/reports/march', ephemeral }
+      const printed = await runMachine(
+        { setup: ENTER_ROOT_WITH_OLD, rights: asUser(), afterwards: 'echo; cat /old/reports/march || :' },
+        {
+          shareBelow: { ...job, share: ['/old/reports'] },
+          shareAt: { ...job, share: ['/old'] },
+          cwdBelow: { ...job, cwd: '/old/reports' },
+          cwdAt: { ...job, cwd: '/old' },
+          neither: { script: '[ -e /old ] || echo absent', ephemeral },
+        },
+      )
+      const [results = '', kept] = printed.split('\n')
+      expect(kept).toBe('figures')
+      expect(JSON.parse(results)).toMatchObject({
+        outputs: {
+          shareBelow: 'figures',
+          shareAt: 'figures',
+          cwdBelow: 'figures',
+          cwdAt: 'figures',
+          neither: 'absent',
+        },
+      })
+    })
+
+    it('starts with hidden paths in /proc and /sys, and reads none of them', async () => {
+      const { outputs } = await runJobs(
+        { rights: asUser() },
+        {
+          file: { script: 'wc -c </proc/version', hide: ['/proc/version'], ephemeral },
+          directory: { script: 'ls /proc/sys | wc -l', hide: ['/proc/sys'], ephemeral },
+          all: { script: 'ls /proc | wc -l', hide: ['/proc'], ephemeral },
+          sys: { script: '[ -e /sys/kernel ] || echo absent', hide: ['/sys/kernel'], ephemeral },
+        },
+      )
+      expect(outputs).toEqual({ file: '0', directory: '0', all: '0', sys: 'absent' })
+    })
+  })
+})
