@@ -33,7 +33,7 @@ function tell(news: WorkerNews): void {
 function startWithoutIsolation(task: StartingTask, command: string, args: readonly string[]): Program {
   tell({ lacksIsolation: true })
   const env = { PATH: process.env['PATH'], HOME: '/', LEASTWISE_SECRETS_DIR: task.directory }
-  const child = spawn(command, args, { env, stdio: ['ignore', 'pipe', 'ignore', 'pipe'] })
+  const child = spawn(command, args, { env, stdio: ['ignore', 'pipe', 'ignore'] })
   task.signal.addEventListener('abort', () => child.kill('SIGKILL'))
   const exited = once(child, 'exit').then(() => ({ code: child.exitCode, signal: child.signalCode }))
   return { child, exited, signal: (name) => child.kill(name) }
