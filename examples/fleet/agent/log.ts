@@ -1,4 +1,7 @@
-export const log = (message: string): void => console.error(`agent: ${message}`)
+/** The errors of Node 24.5 quote the proxy's URL with its password. */
+const withoutLogins = (text: string): string => text.replaceAll(/(?<=:\/\/)[^/\s]*@/g, '')
+
+export const log = (message: string): void => console.error(`agent: ${withoutLogins(message)}`)
 
 function isUnreachable(error: unknown): boolean {
   if (!(error instanceof Error)) return false

@@ -16,13 +16,14 @@ export async function addAgentRoutes(app: FastifyInstance, fleet: Fleet): Promis
   async function answerAgent(request: IncomingMessage): Promise<void> {
     if (request.method !== 'POST' || request.url !== '/heartbeat') throw new Refusal(404, 'there is no such route')
     const { nodeId } = identity.peerOf(request, 'worker')
+    // An agent that does not send this header counts as one without a task.
     if (request.headers['has-task'] === 'true') await recordHeartbeat(fleet, nodeId)
     else await assignService(fleet, nodeId)
   }
 
   function refuseAgent(response: ServerResponse, error: unknown): void {
     log.warn({ err: error }, 'the request of an agent has failed')
-    // The agent's next connection may reach a replica that works.
+    // The agent would otherwise keep this connection. Its next one may reach a replica that works.
     response.writeHead(error instanceof Refusal ? error.statusCode : 500, { connection: 'close' }).end()
   }
 
