@@ -1,4 +1,4 @@
-import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { systemClock } from '@leastwise/base/node'
@@ -179,6 +179,28 @@ describe('the directory of a work check', () => {
     await expect(first.check(REPORT)).rejects.toThrowCode('WORK_REFUSED')
     await first.close()
     server.fetch = beforeWithdrawal
+    await expect((await open()).check(REPORT)).rejects.toThrowCode('WORK_REFUSED')
+  })
+
+  it('cannot hide a withdrawal by refusing a write, and gets the withdrawal later', async () => {
+    const { open, memory, publisher, server, keepPublication, card, warnings } = await signWork()
+    const first = await open()
+    await first.check(REPORT)
+    const beforeWithdrawal = keepPublication()
+    // A file in place of the directory fails each write, also under root.
+    renameSync(memory, `${memory}.away`)
+    writeFileSync(memory, '')
+    await publisher.sign({ report: null })
+    await expect(first.check(REPORT)).rejects.toMatchObject({ code: 'WORK_REFUSED', cause: { code: 'STATE_FAILED' } })
+    server.fetch = beforeWithdrawal
+    await expect(first.check(REPORT)).rejects.toThrowCode('WORK_REFUSED')
+    expect((await first.check(BILL, pinFile(card))).files.size).toBe(1)
+    expect(warnings()).toEqual([expect.stringContaining('give one that this user can write')])
+
+    rmSync(memory)
+    renameSync(`${memory}.away`, memory)
+    await first.check(BILL, pinFile(card))
+    await first.close()
     await expect((await open()).check(REPORT)).rejects.toThrowCode('WORK_REFUSED')
   })
 
