@@ -14,6 +14,9 @@ export interface Entry extends SignedFields {
 /** The entries by their names. */
 export type Catalogue = Map<string, Entry>
 
+/** Matches a brace, or a whole string. A colon behind the string makes it a name. */
+const BRACE_OR_STRING = /[{}]|("(?:[^"\\]|\\.)*")\s*(:)?/g
+
 export async function readCatalogue(): Promise<Catalogue> {
   return parseCatalogue(await readFile('catalogue.json'))
 }
@@ -36,16 +39,17 @@ export function parseCatalogue(file: Uint8Array): Catalogue {
   return catalogue
 }
 
-/** `JSON.parse` silently drops the first of two jobs, or of two fields, with the same name. */
+/** `JSON.parse` silently drops the first of two jobs, or of two fields, with the same name. `json` must be valid. */
 function refuseRepeatedNames(json: string): void {
-  const openObjects: Set<string>[] = []
-  for (const [token, string = '', colon] of json.matchAll(/[{}]|("(?:[^"\\]|\\.)*")\s*(:)?/g)) {
-    if (token === '{') openObjects.push(new Set())
-    if (token === '}') openObjects.pop()
+  const namesOfOpenObjects: Set<string>[] = []
+  for (const [token, quotedText = '', colon] of json.matchAll(BRACE_OR_STRING)) {
+    if (token === '{') namesOfOpenObjects.push(new Set())
+    if (token === '}') namesOfOpenObjects.pop()
     if (colon === undefined) continue
-    const names = openObjects.at(-1)!
-    if (names.has(JSON.parse(string))) throw new Error(`the name ${string} appears twice`)
-    names.add(JSON.parse(string))
+    const names = namesOfOpenObjects.at(-1)!
+    const name = JSON.parse(quotedText) as string
+    if (names.has(name)) throw new Error(`the name ${quotedText} appears twice`)
+    names.add(name)
   }
 }
 

@@ -3,51 +3,96 @@
 import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { basename } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { openSigner } from 'leastwise/identity/node'
 import { clearWrapper } from 'leastwise/raftlog'
-import { openPublisher } from 'leastwise/trust/node'
+import { openPublisher, type Publisher } from 'leastwise/trust/node'
 import { call } from '../job-runner/admin-commands.ts'
 import { warn } from '../job-runner/command-line.ts'
-import { type Publication, TIMER_KEY_FILE } from './signing.ts'
+import { describeError } from '../job-runner/http.ts'
+import { PUBLICATION_FILE, type Publication, TIMER_KEY_FILE } from './signing.ts'
 
 type Files = Publication['files']
+type ComparingPublisher = Awaited<ReturnType<typeof openPublisher>>
 
-/** A restored server has forgotten the last publication, but the workers have not. */
+/** What this machine has sent last. A restored server has forgotten that, but the workers have not. */
 const LAST_FILE = 'data/published.json'
 
-export async function publish({ files, sealed }: Publication, replace: boolean): Promise<void> {
-  const served = await call<Files>('/published')
-  const last: Files = existsSync(LAST_FILE) ? JSON.parse(await readFile(LAST_FILE, 'utf8')) : {}
+/** With `replace`, new keys may drop the changes that the former keys have signed. */
+export async function publish(replace: boolean): Promise<void> {
+  const { files, sealed } = await readJson<Publication>(PUBLICATION_FILE, 'run `operator.ts renew`, which writes it')
+  const servedFiles = await call<Files>('/published')
+  const lastFiles = existsSync(LAST_FILE) ? await readJson<Files>(LAST_FILE, 'remove it') : {}
+
   const directory = await mkdtemp('data/publishing-')
   try {
-    const next = await successorOf([served, last], files, directory, replace)
-    await call('/publish', { files: next, replaces: served['timestamp.json'] })
-    await writeFile(`${directory}/next`, JSON.stringify(next))
-    await rename(`${directory}/next`, LAST_FILE)
+    const publisher = await openTemporaryPublisher(directory, files)
+    await checkSuccession(publisher, 'the server', servedFiles, replace)
+    if (!isDeepStrictEqual(lastFiles, servedFiles)) await checkSuccession(publisher, LAST_FILE, lastFiles, replace)
+    if (existsSync(TIMER_KEY_FILE)) await renew(publisher)
+    const nextFiles = { ...files, ...(await currentFilesOf(publisher)) }
+
+    // The server refuses if somebody else has published since the comparison.
+    await call('/publish', { files: nextFiles, replaces: servedFiles['timestamp.json'] })
+    await writeFile(`${directory}/sent.json`, JSON.stringify(nextFiles), { flush: true })
+    await rename(`${directory}/sent.json`, LAST_FILE)
   } finally {
     await rm(directory, { recursive: true })
   }
+  // The values come last, because an older `trust/` may have sealed them for a removed reader.
   for (const secret of sealed) await call('/secret', secret)
 }
 
-/** Returns `files` if they have each change of the earlier publications. With a timer's key, it renews them first. */
-async function successorOf(earlier: Files[], files: Files, directory: string, replace: boolean): Promise<Files> {
+async function readJson<Content>(path: string, remedy: string): Promise<Content> {
+  try {
+    // The decoder drops a byte order mark.
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(await readFile(path))) as Content
+  } catch (error) {
+    throw new Error(`${path} cannot be read (${describeError(error)}); ${remedy}`)
+  }
+}
+
+/** This publisher has no key but that of a timer, so its wrapper has nothing to encrypt. */
+async function openTemporaryPublisher(directory: string, files: Files): Promise<ComparingPublisher> {
   await mkdir(`${directory}/public`)
   for (const [name, text] of Object.entries(files)) await writeFile(`${directory}/public/${basename(name)}`, text)
-  const signers = existsSync(TIMER_KEY_FILE) ? [openSigner(await readFile(TIMER_KEY_FILE))] : []
   const root = await readFile(`${directory}/public/root.json`)
-  const publisher = await openPublisher({ directory, root, signers, wrapper: clearWrapper, onWarning: warn })
+  const signers = existsSync(TIMER_KEY_FILE) ? [openSigner(await readFile(TIMER_KEY_FILE))] : []
+  return await openPublisher({ directory, root, signers, wrapper: clearWrapper, onWarning: warn })
+}
 
-  for (const each of earlier) {
-    const copy = new Map(Object.entries(each).map(([name, text]) => [name, Buffer.from(text)]))
-    // This rejects with PUBLICATION_BEHIND if the copy has a change that `files` lack.
-    if (copy.size > 0 && (await publisher.compare(copy, { replace })) === 'foreign' && !replace)
-      throw new Error('other keys have published before; if you have begun again with `init`, run `publish replace`')
+/** Throws unless the publisher has each change of the earlier files, which come from `place`. */
+async function checkSuccession(
+  publisher: ComparingPublisher,
+  place: string,
+  earlierFiles: Files,
+  replace: boolean,
+): Promise<void> {
+  const copy = new Map(Object.entries(earlierFiles).map(([name, text]) => [name, Buffer.from(String(text))]))
+  if (copy.size === 0) return
+  try {
+    const relation = await publisher.compare(copy, { replace })
+    if (relation !== 'foreign' || replace) return
+  } catch (error) {
+    const { code } = error as { code?: string }
+    if (code !== 'PUBLICATION_BEHIND') throw error
+    const remedy = 'get the newest trust/, and repeat your change there; see "Keep one trust/" in the guide'
+    throw new Error(`${code}: ${place} has a change that ${PUBLICATION_FILE} lacks; ${remedy}`, { cause: error })
   }
-  if (signers.length > 0 && (await publisher.renew()) !== null)
-    warn(`${TIMER_KEY_FILE} is replaced, and renews nothing; run \`operator.ts timer\` again`)
-  const renewed = await publisher.publicFiles()
-  if (renewed === null)
+  throw new Error(
+    `${place} has the files of other keys; if you have begun again with \`init\`, run \`publish replace\``,
+  )
+}
+
+async function renew(publisher: Publisher): Promise<void> {
+  const unsignedDraft = await publisher.renew()
+  if (unsignedDraft) warn(`${TIMER_KEY_FILE} is replaced, and renews nothing; run \`operator.ts timer\` again`)
+}
+
+async function currentFilesOf(publisher: ComparingPublisher): Promise<Files> {
+  const files = await publisher.publicFiles()
+  // Workers ignore a version that is not higher than one that they have seen.
+  if (files === null)
     throw new Error('workers know a later renewal; publish on the machine that renews, or run `operator.ts rotate`')
-  return { ...files, ...Object.fromEntries([...renewed].map(([name, bytes]) => [name, Buffer.from(bytes).toString()])) }
+  return Object.fromEntries([...files].map(([name, bytes]) => [name, Buffer.from(bytes).toString()]))
 }

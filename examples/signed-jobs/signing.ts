@@ -9,6 +9,7 @@ import { workOf } from './work.ts'
 
 /** Encrypted and in base64, this fits into a secret of the job runner. */
 const MAX_VALUE_BYTES = 48_000
+export const PUBLICATION_FILE = 'publication.json'
 export const TIMER_KEY_FILE = 'timer.key'
 
 export type SealingPublisher = Publisher & Sealer
@@ -63,8 +64,11 @@ export async function rotateSigningKeys(publisher: Publisher): Promise<void> {
 /** Returns a key that can renew signatures, and can neither sign a job nor open a value. It replaces a former one. */
 export async function createTimerKey(publisher: Publisher): Promise<string> {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519')
-  const keys = [String(publicKey.export({ type: 'spki', format: 'pem' })), await publisher.createKey()]
-  for (const role of ['snapshot', 'timestamp']) await publisher.rotate(role, { keys, threshold: 1 })
+  const timerKey = String(publicKey.export({ type: 'spki', format: 'pem' }))
+  const operatorKey = await publisher.createKey()
+  // Either key is enough, so the operator can still sign without the timer.
+  for (const role of ['snapshot', 'timestamp'])
+    await publisher.rotate(role, { keys: [timerKey, operatorKey], threshold: 1 })
   return String(privateKey.export({ type: 'pkcs8', format: 'pem' }))
 }
 

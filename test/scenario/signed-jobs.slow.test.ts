@@ -16,6 +16,6 @@ describe('examples/signed-jobs', () => {
     onTestFinished(() => rmSync(built, { recursive: true, force: true }))
     const args = ['--test', '--test-reporter=tap', join(built, 'signed-jobs/signed-jobs.test.js')]
     const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: LIMIT_MS })
-    expect(stdout).toMatch(/^# pass 14\n# fail 0$/m)
+    expect(stdout).toMatch(/^# pass 15\n# fail 0$/m)
   })
 })
