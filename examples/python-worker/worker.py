@@ -93,6 +93,7 @@ class Worker:
             content = response.read(65536 if route == "trust" else 256 * 2**20)
         if response.status == 403 and route != "trust":
             code = json.loads(content)["code"]
+            require(re.fullmatch(r"[A-Z0-9_]{1,64}", code), "the server has refused without a valid code")
             if code in ("PEER_EVICTED", "NODE_EVICTED") and self.state["chain"]:
                 self.stop_evicted()
             raise Refused(code)
