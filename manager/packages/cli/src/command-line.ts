@@ -29,6 +29,7 @@ import {
 import { describeDoubtfulValue, readStandardInput } from './flags/standard-input.ts'
 import { readTargetManager, targetManagerOptions } from './flags/target.ts'
 import { findMostSimilarName } from './help/similar-name.ts'
+import { checkAnswerWords } from './output/answer-words.ts'
 import { reportProgress } from './output/progress.ts'
 import { createOutputStyle } from './output/style.ts'
 import { COMMAND_PROFILES, type CommandName, type CommandProfile } from './profile.ts'
@@ -190,7 +191,12 @@ async function runOperatorCommand(
     if ('parts' in call)
       for await (const part of call.parts(meant, (text) => note(escapeAnswerStrings(text)))) await tell(part as never)
     else if ('inParts' in call) for await (const part of streamFromManager(target, call)) await tell(part as never)
-    else await tell(('list' in call ? await listFromManager(target, call) : await callManager(target, call)) as never)
+    else if ('list' in call) await tell((await listFromManager(target, call)) as never)
+    else {
+      const answer = await callManager(target, call)
+      checkAnswerWords(answer)
+      await tell(answer as never)
+    }
   }
   const sayUnsure = (code: string | null): void => {
     const unsure = 'list' in call || 'parts' in call ? null : (command.showUnsure?.(call, code, hasBegun) ?? null)

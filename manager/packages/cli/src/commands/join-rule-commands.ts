@@ -1,3 +1,4 @@
+import { quoteForShell } from '@leastwise/base'
 import {
   ClusterError,
   createJoinRule,
@@ -14,13 +15,13 @@ import { buildRequest, defineCommand } from './define-command.ts'
 const formatNewRule = ({ name, audience, cluster, maxNodes }: JoinRuleAnswer): string =>
   [
     `The rule ${name} admits up to ${maxNodes} temporary workers. Their JWTs need the audience ${audience}`,
-    `On each of them:\n  leastwise worker --data worker --join HOST:PORT --cluster ${cluster} --rule ${name} --jwt-file FILE`,
+    `On each of them:\n  leastwise worker --data worker --join HOST:PORT --cluster ${quoteForShell(cluster)} --rule ${quoteForShell(name)} --jwt-file FILE`,
   ].join('\n\n')
 
 const formatNewOperatorRule = ({ name, audience, cluster, zone, publishOnly }: JoinRuleAnswer): string =>
   [
     `The rule ${name} admits ${zone === undefined ? `${publishOnly ? 'publish-only' : 'read-only'} operators` : `operators of the zone ${zone}`}. Their JWTs need the audience ${audience}`,
-    `Add to each command of a job:\n  --manager HOST:PORT --cluster ${cluster} --rule ${name} --jwt-file FILE`,
+    `Add to each command of a job:\n  --manager HOST:PORT --cluster ${quoteForShell(cluster)} --rule ${quoteForShell(name)} --jwt-file FILE`,
   ].join('\n\n')
 
 function formatJobRights({ ownZoneOnly, publishOnly, readOnly }: JoinRuleAnswer): string {

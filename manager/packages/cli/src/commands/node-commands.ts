@@ -1,3 +1,4 @@
+import { quoteForShell } from '@leastwise/base'
 import {
   demoteNode,
   dismissRestore,
@@ -98,7 +99,7 @@ export const nodeCommands: readonly OperatorCommand[] = [
   defineCommand(pinManagerKey, {
     name: 'node pin',
     summary: "keep this manager's key when it renews its certificate, and print the fingerprint for trust managers",
-    show: ({ key }) => key,
+    show: ({ key }) => quoteForShell(key),
   }),
   defineCommand(dismissRestore, {
     name: 'cluster dismiss-restore',

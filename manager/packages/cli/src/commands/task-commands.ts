@@ -1,3 +1,4 @@
+import { quoteForShell } from '@leastwise/base'
 import {
   ClusterError,
   formatDuration,
@@ -35,7 +36,9 @@ const formatTaskOutputLine = ({ text, missed }: TaskLine): string =>
 /** Tells the user that a task waits for its node, and how to cancel the task. */
 function formatTaskWaitingNotice(task: TaskWithNodeState, called: CommandName): string | null {
   const wait = describeWaitForNode(task)
-  return wait === null ? null : `the task ${task.id} ${wait}. To give it up: ${called} task rm ${task.id}`
+  return wait === null
+    ? null
+    : `the task ${task.id} ${wait}. To give it up: ${called} task rm ${quoteForShell(task.id)}`
 }
 
 /**
@@ -83,7 +86,7 @@ function formatTaskDetails(task: TaskDetails, { command: called, instant, isForS
     [commandColumnHeadingOf(task), formatCommandOrSpec(task)],
   ])
   const hasBegun = task.state !== 'rejected' && task.state !== 'orphaned' && (task.startedAt ?? task.endedAt) !== null
-  return !hasBegun ? shown : `${shown}\n\nWhat it has printed: ${called} task logs ${task.id}`
+  return !hasBegun ? shown : `${shown}\n\nWhat it has printed: ${called} task logs ${quoteForShell(task.id)}`
 }
 
 export const taskCommands: readonly OperatorCommand[] = [

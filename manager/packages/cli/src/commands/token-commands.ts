@@ -1,3 +1,4 @@
+import { quoteForShell } from '@leastwise/base'
 import {
   createToken,
   formatDuration,
@@ -17,11 +18,12 @@ function describeNewToken(made: NewTokenAnswer, style: OutputStyle): string {
   const nodes = maxUses === 1 ? `one ${role}` : `${maxUses ?? 'any number of'} ${role}s`
   const until = expiresAt === null ? 'it is revoked' : style.instant(expiresAt)
   const [manager = 'HOST:PORT'] = managers
+  const quotedRole = quoteForShell(role)
   return [
     `It lets ${nodes} join${zone === undefined ? '' : ` zone ${zone}`} until ${until}. Save it now: it is not shown again.`,
     ...(removeAfterMs === undefined ? [] : [`Such a node is removed after ${formatDuration(removeAfterMs)} away.`]),
     ...(made.labels === undefined ? [] : [`Such a node gets the labels ${formatLabels(made.labels)}`]),
-    `On the new machine, with the token in a file:\n  leastwise ${role} --data ${role} --join ${manager} --token-file FILE${
+    `On the new machine, with the token in a file:\n  leastwise ${quotedRole} --data ${quotedRole} --join ${quoteForShell(manager)} --token-file FILE${
       role === 'worker'
         ? '\nOr, in your own program, give the token to openAgent.'
         : ' --listen HOST:PORT --engine etcd ...\nSeveral managers need etcd; leastwise help manager has the options.'

@@ -49,9 +49,9 @@ export function describeHealthCondition(condition: Condition, { instant }: Style
     case 'task-held-back':
       return `Task ${taskId} on node ${nodeId} is held back from version ${version} of the secret ${secret} (${why}).${others} It keeps the value that it has.`
     case 'node-held-back':
-      return `Node ${nodeId} holds a newer value of the secret ${secret} than version ${version}, because the log was restored.${others} It keeps that value until you ${from === undefined ? `run: leastwise secret update ${secret}` : `change it at ${from}`}`
+      return `Node ${nodeId} holds a newer value of the secret ${secret} than version ${version}, because the log was restored.${others} It keeps that value until you ${from === undefined ? `run: leastwise secret update ${quoteForShell(secret)}` : `change it at ${from}`}`
     case 'sealed-value-refused':
-      return `Node ${nodeId} refuses version ${version} of the sealed secret ${secret} since ${since}.${others} It keeps the value that it has, and gets none after a restart. Update each copy of trust/public, and run: leastwise secret seal --again ${secret} --trust DIR --zone ZONE`
+      return `Node ${nodeId} refuses version ${version} of the sealed secret ${secret} since ${since}.${others} It keeps the value that it has, and gets none after a restart. Update each copy of trust/public, and run: leastwise secret seal --again ${quoteForShell(secret)} --trust DIR --zone ZONE`
     case 'trust-expiring': {
       const { role = 'timestamp', expiresAt = null } = condition
       return `The signed metadata (role ${role}) expires at ${instant(expiresAt)}. From then on, nodes start no signed work and open no sealed value. Run: leastwise trust renew DIR${role === 'timestamp' ? '' : ` ${quoteForShell(role)}`}`

@@ -1,0 +1,28 @@
+import { quoteForShell } from '@leastwise/base'
+import { ClusterError } from '@leastwise/contract'
+
+/** The fields of an answer that scripts put into another command. */
+const WORD_FIELDS = ['id', 'token', 'unlockKey'] as const
+
+function isPlainWord(value: unknown): boolean {
+  if (typeof value !== 'string') return false
+  return !value.startsWith('-') && quoteForShell(value) === value
+}
+
+/**
+ * Refuses an answer whose id, token or unlock key is more than one plain word. Otherwise a compromised manager could
+ * run its own command through a line such as `ssh HOST "TOKEN=$(leastwise token create worker) …"`.
+ *
+ * @throws ClusterError `ANSWER_LOST`
+ */
+export function checkAnswerWords(answer: unknown): void {
+  if (typeof answer !== 'object' || answer === null) return
+  for (const field of WORD_FIELDS) {
+    const value: unknown = Reflect.get(answer, field)
+    if (value === undefined || value === null || isPlainWord(value)) continue
+    throw new ClusterError(
+      'ANSWER_LOST',
+      `the manager has answered with an invalid ${field}, which is not shown; check whether that manager is compromised`,
+    )
+  }
+}
