@@ -3,6 +3,7 @@ import { ok } from 'node:assert'
 import { createBlockWrapper } from '../../../packages/base/src/node/block/aes-box.ts'
 import type { Block } from '../../../packages/base/src/node/block/open-block.ts'
 import type { BlockStore } from '../../../packages/base/src/node/block-state/call-store.ts'
+import { ALWAYS_IN_PARTS } from '../../../packages/base/src/node/block-state/part-format.ts'
 import { storeInParts } from '../../../packages/base/src/node/block-state/record-parts.ts'
 import { type OpenRecord, openRecord } from '../../../packages/base/src/node/block-state/store-records.ts'
 import { RaftLogError } from '../../../packages/raftlog/src/errors.ts'
@@ -54,6 +55,7 @@ async function journalInStore(): Promise<Format> {
         read: async (from: number) => splitRecords(input).slice(from),
       } as unknown as BlockStore,
       () => new RaftLogError('LOG_GAP', 'the parts are damaged'),
+      ALWAYS_IN_PARTS,
     )
     const opened: OpenRecord[] = []
     for (const stored of await store.read(0))
@@ -76,7 +78,7 @@ async function journalInStore(): Promise<Format> {
 export const journalTargets: Targets = {
   journal: async () => ({
     files:
-      /journal\/journal-records|app-state\/(plain-data|state-text|history)|block-state\/(record-parts|store-records|state-file-codec)/,
+      /journal\/journal-records|app-state\/(plain-data|state-text|history)|block-state\/(part-format|part-reader|record-parts|store-records|state-file-codec)/,
     words: [NEXT],
     inputs: 8000,
     ...anyFormat(...JOURNAL_CONTENT, await journalInStore()),

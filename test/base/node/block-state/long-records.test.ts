@@ -6,6 +6,7 @@ import { expect, it, vi } from 'vitest'
 import { openBox, sealList } from '../../../../packages/base/src/node/block/aes-box.ts'
 import { openBlock } from '../../../../packages/base/src/node/block/open-block.ts'
 import { parseRecord } from '../../../../packages/base/src/node/block-state/parse-record.ts'
+import { inPartsOnceTooLarge } from '../../../../packages/base/src/node/block-state/part-format.ts'
 import { storeInParts } from '../../../../packages/base/src/node/block-state/record-parts.ts'
 import { warnIfLarge } from '../../../../packages/base/src/node/block-state/snapshots.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -51,7 +52,11 @@ it('a snapshot takes items that are JSON already, at any place', async () => {
 
 it('a record above 128 MiB goes to a store in parts', async () => {
   const append = vi.fn(async (_stored: { readonly record: Uint8Array }) => false)
-  const store = storeInParts({ append, read: async () => [], trim: async () => undefined }, Error, 'mark ')
+  const store = storeInParts(
+    { append, read: async () => [], trim: async () => undefined },
+    Error,
+    inPartsOnceTooLarge('ca'),
+  )
   await store.append({ index: 0, record: new Uint8Array(128 * MIB + 1) })
   expect(append.mock.lastCall?.[0].record.length).toBeLessThan(400_000)
 })

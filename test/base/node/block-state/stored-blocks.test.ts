@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it, vi } from 'vitest'
 import { openBox, sealBox } from '../../../../packages/base/src/node/block/aes-box.ts'
+import { ALWAYS_IN_PARTS } from '../../../../packages/base/src/node/block-state/part-format.ts'
 import { storeInParts } from '../../../../packages/base/src/node/block-state/record-parts.ts'
 
 describe('the encrypted state of a block', () => {
@@ -29,7 +30,7 @@ describe('a record in parts', () => {
       append: vi.fn(),
       trim: vi.fn(),
     }
-    return await storeInParts(store, (fault) => new Error(fault)).read(0)
+    return await storeInParts(store, (fault) => new Error(fault), ALWAYS_IN_PARTS).read(0)
   }
 
   it('counts as not written while a part is missing', async () => {
@@ -44,7 +45,7 @@ describe('a record in parts', () => {
     const recordsOf = (...texts: string[]) => texts.map((text, index) => ({ index, record: Buffer.from(text) }))
     const read = vi.fn().mockResolvedValue(recordsOf('0 0123456789abcdef 0 1\nother', 'damaged'))
     read.mockResolvedValueOnce(recordsOf('0 0123456789abcdef 0 1\nfirst'))
-    const store = storeInParts({ read, append: vi.fn(), trim: vi.fn() }, (fault) => new Error(fault))
+    const store = storeInParts({ read, append: vi.fn(), trim: vi.fn() }, (fault) => new Error(fault), ALWAYS_IN_PARTS)
     expect(await store.read(0)).toHaveLength(1)
     expect(await store.read(0)).toEqual([])
   })

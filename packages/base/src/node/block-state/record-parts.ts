@@ -1,125 +1,59 @@
-// Splits a large record into parts that any database takes, and joins them again. The caller sees only whole records.
-// Several processes may write parts for the same record. The first attempt that is complete counts, and the others are
-// ignored. The parts are not authenticated: the caller authenticates the whole record.
+// Makes a host's store take records of any size. A large record is split into parts, which are appended one after the
+// other. The caller sees only whole records. `part-format.ts` defines the parts, and `part-reader.ts` joins them again.
 //
-// An append stores one part after the other. It loses, and gives up, if another process completes a record with its
-// index first. The caller's indexes count whole records, and are the `NUMBER` in a part's header. The indexes of the
-// underlying store count parts.
-//
-// The `mark` is a fixed text at the start of each part. It chooses between two modes:
-//
-// - An empty mark, for a journal and the secrets: each record is stored in parts, even a small one.
-// - Any other mark, for the other blocks: records are stored unsplit, and without a header, until one is too large.
-//   From then on, each record is stored in parts. The mark tells a part from an unsplit record.
+// Two processes may append parts for the same record at the same time. The one that stores its last part first has won.
+// The other one gives up, and its `append` returns false, as that of any store does when the index is taken.
 
 import { randomFillSync } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { StoredRecord } from '../stores/store.ts'
 import type { BlockStore } from './call-store.ts'
+import { encodePart, PART_BYTES, type PartMode, splitRecord } from './part-format.ts'
+import {
+  type Attempt,
+  addStored,
+  createPartLog,
+  forgetRecordsBefore,
+  nextRecordIndex,
+  nextStoreIndex,
+  type PartLog,
+  type RecordStart,
+  type RefuseParts,
+  readNewParts,
+} from './part-reader.ts'
 import { isSnapshot } from './store-records.ts'
 
-// The table describes the parts for a journal, which stores nothing else. The parts of other blocks have the same form,
-// after their mark if they have one. A claim is a record that asks other writers to wait. This file writes only the
-// header lines and the announcement. The claims and the content of a whole record come from the caller.
-
-// The manual's table "records of a journal in a store":
-// - name: `journal`, or `journal.NAME`
-// - record: a line `NUMBER ID PART COUNT` with LF, and one of `COUNT` parts of a whole record. `NUMBER` counts the
-//   whole records, and `ID` is random for each attempt. The first attempt that has all its parts counts
-// - announcement: an empty part 0 of 2 that is never finished. It follows the claim of a `remove` or a `lock`, because
-//   release 0.7 waits only for parts
-// - whole record: as for a block, with `NUMBER` as its index. An event is `{ entry }`, or `{ name, snapshot }` in a
-//   snapshot. `entry` and `snapshot` are those of a directory, in base64
-
-// Limit: data in one record that a journal or `openSecrets` writes to a `store`.
-// Beyond it: more goes in parts; in other blocks only if the store refuses it, or above 128 MiB.
-// Listed under "Formats".
-const PART_BYTES = 256 * 1024
 /** A driver reads a record as one string of hex or base64. So a larger record might be stored, and never be read. */
-const MAX_WHOLE_BYTES = 128 * 1024 * 1024
-/** Each read fetches the last known part again. So a record above this size ends with an empty part. */
-const MAX_LAST_PART_BYTES = 32 * 1024
-/** A write waits for the parts of another process, unless they have paused for this long. */
-const PATIENCE_MS = 2000
-const WAIT_MS = 100
-const HEADER = /^(\d{1,15}) ([0-9a-f]{16}) (\d{1,6}) (\d{1,6})\n/
-const MAX_HEADER_BYTES = 48
+const MAX_UNSPLIT_BYTES = 128 * 1024 * 1024
+/** The attempt of another process counts as abandoned if it has got no new part for this long. */
+const ABANDONED_AFTER_MS = 2000
+/** The pause between two reads, while a process waits for the attempt of another one. */
+const PAUSE_BETWEEN_READS_MS = 100
+
+/** A store for records of any size. Only one call may run at a time. If `append` returns false, call `read` next. */
+export interface PartedStore extends BlockStore {
+  /** Whether a record would be stored unsplit, although it is larger than a part. */
+  readonly isOversized: (record: Uint8Array) => boolean
+  /** Stores all further records in parts. */
+  readonly useParts: () => void
+  /**
+   * Asks the writers of release 0.7 to wait for the next record. They wait only for an unfinished attempt, so this
+   * stores part 0 of 2, and never the other part. It does nothing unless the block's records are always in parts.
+   */
+  readonly announce: () => Promise<void>
+}
 
 /** Each write draws an id, and a new buffer would cost more than its random bytes. */
 const idBytes = /* @__PURE__ */ Buffer.alloc(4)
 const randomHex = (): string => randomFillSync(idBytes).toString('hex')
 
-/** Returns the text that begins each part of a block whose records may also be whole. */
-export const partMarkOf = (name: string): string => `leastwise-${name} 3 part `
+/** The id of an attempt begins with the id of its writer, so that a writer never waits for its own attempts. */
+const newAttemptId = (writerId: string): string => writerId + randomHex()
 
-/** An empty record gives no parts. */
-function splitIntoParts(record: Uint8Array): Uint8Array[] {
-  if (record.length > 0 && record.length <= MAX_LAST_PART_BYTES) return [record]
-  const emptyLastParts = record.length > MAX_LAST_PART_BYTES ? 1 : 0
-  const count = Math.ceil(record.length / PART_BYTES) + emptyLastParts
-  // The slice for the extra last part begins at or after the end of the record, and so is empty.
-  return Array.from({ length: count }, (_, offset) => record.subarray(offset * PART_BYTES, (offset + 1) * PART_BYTES))
-}
-
-/** Returns the header line of a part, and then its four fields. For any other record, the list is empty. */
-function headerOf({ record }: StoredRecord, mark: string): readonly string[] {
-  const head = Buffer.from(record.subarray(0, mark.length + MAX_HEADER_BYTES)).toString('latin1')
-  return HEADER.exec(head.startsWith(mark) ? head.slice(mark.length) : '') ?? []
-}
-
-/** Builds the part for the index after `lastPart`, or for the index 0 if the store is empty. */
-const partAfter = (lastPart: StoredRecord | null, line: string, data: readonly Uint8Array[] = []): StoredRecord => ({
-  index: (lastPart?.index ?? -1) + 1,
-  record: Buffer.concat([Buffer.from(`${line}\n`), ...data]),
-})
-
-/**
- * Whether the store has lost or replaced a known part. `firstRead` is the first result of a read from that part's index
- * on. If the result begins at a later index, the known part was only trimmed.
- */
-function hasLost(knownPart: StoredRecord, firstRead: StoredRecord | undefined): boolean {
-  if (firstRead === undefined) return true
-  return firstRead.index === knownPart.index && Buffer.compare(firstRead.record, knownPart.record) !== 0
-}
-
-/** The index of a whole record, and that of its first part. */
-interface Start {
-  readonly index: number
-  readonly firstPart: number
-}
-type WholeRecord = Start & StoredRecord
-
-/**
- * Returns a `trim` that takes the index of a whole record, and deletes the parts before that record. The record may
- * have left memory by then, if the `trim` is repeated or follows another process's snapshot. So the starts of the last
- * snapshot and of the last `trim` are remembered.
- */
-function trimByParts(
-  store: BlockStore,
-  wholeRecords: () => readonly WholeRecord[],
-): Pick<BlockStore, 'trim'> & { readonly noteSnapshot: () => void } {
-  let lastSnapshot: Start | undefined
-  let lastTrim: Start | undefined
-  return {
-    noteSnapshot: () => {
-      const snapshot = wholeRecords().findLast(isSnapshot)
-      if (snapshot !== undefined) lastSnapshot = { index: snapshot.index, firstPart: snapshot.firstPart }
-    },
-    trim: async (index) => {
-      const firstPart = [...wholeRecords(), lastSnapshot, lastTrim].find((start) => start?.index === index)?.firstPart
-      if (firstPart === undefined) return
-      lastTrim = { index, firstPart }
-      await store.trim(firstPart)
-    },
-  }
-}
-
-/** The parts that one process has stored so far for a record. */
-interface Attempt {
-  readonly firstPart: number
-  readonly parts: Uint8Array[]
-  /** The value of `performance.now()` when this process saw the newest part. */
-  seenAt: number
+function isAnotherWriterActive({ attempts }: PartLog, writerId: string): boolean {
+  return [...attempts].some(
+    ([attemptId, { seenAt }]) => !attemptId.startsWith(writerId) && performance.now() - seenAt < ABANDONED_AFTER_MS,
+  )
 }
 
 /**
@@ -129,198 +63,123 @@ interface Attempt {
  * `verified-trim.ts` reads back the parts that the store has reported as stored. But a driver may send an append twice,
  * and report the refusal of the second one. Such a part is stored although it seems refused, so it is compared here.
  */
-function hasChangedPart(attempt: Attempt | undefined, sentParts: readonly Uint8Array[]): boolean {
-  return sentParts.some((sentPart, partNumber) => {
-    const storedPart = attempt?.parts[partNumber]
-    return storedPart !== undefined && Buffer.compare(storedPart, sentPart) !== 0
+function hasChangedPart(attempt: Attempt | undefined, sentPieces: readonly Uint8Array[]): boolean {
+  return sentPieces.some((sentPiece, partNumber) => {
+    const storedPiece = attempt?.pieces[partNumber]
+    return storedPiece !== undefined && Buffer.compare(storedPiece, sentPiece) !== 0
   })
 }
 
-/** All attempts of one process have ids with the same start, so that it never waits for itself. */
-function createAttemptIds(attempts: ReadonlyMap<string, Attempt>) {
-  const processId = randomHex()
-  const isActiveElsewhere = ([id, { seenAt }]: readonly [string, Attempt]): boolean =>
-    !id.startsWith(processId) && performance.now() - seenAt < PATIENCE_MS
-  return {
-    newId: (): string => processId + randomHex(),
-    isOthersTurn: (): boolean => [...attempts].some(isActiveElsewhere),
-  }
-}
-
-/** A store of parts, and what this process has read from it or written to it. */
-interface PartLog {
-  readonly store: BlockStore
-  readonly refuse: (fault: 'damage' | 'gap') => Error
-  readonly mark: string
-  /** The unfinished attempts at the next whole record, by their id. */
-  readonly attempts: Map<string, Attempt>
-  readonly attemptIds: ReturnType<typeof createAttemptIds>
-  /** The whole records that the caller may still ask for. */
-  wholeRecords: WholeRecord[]
-  /** The last record of the underlying store. Until the store has parts, that is an unsplit record. */
-  lastPart: StoredRecord | null
-  /** Whether each further record of the store must be a part. One without a header is damaged then. */
-  hasParts: boolean
-  /** Whether this process splits the records that it appends. */
-  writesParts: boolean
-  /** Whether the store has lost a known part. Reads are then empty for good, so the caller notices the rollback. */
-  hasGoneBack: boolean
-  /**
-   * Whether an `append` has just read the store, and given up. The caller's next `read` then skips its query. That
-   * query would delay the retry, and give another writer the time to win again.
-   */
-  hasJustRead: boolean
-}
-
-/** Returns the index of the next whole record. */
-const nextNumber = ({ wholeRecords }: PartLog): number => (wholeRecords.at(-1)?.index ?? -1) + 1
-
-/** Adds a stored part to its attempt. The last part of an attempt gives a whole record, and ends all other attempts. */
-function takePart(log: PartLog, stored: StoredRecord): void {
-  const { refuse, mark, attempts, wholeRecords, hasParts } = log
-  const [header, number, id = '', partNumber, count] = headerOf(stored, mark)
-  if (header === undefined && hasParts) throw refuse('damage')
-  log.lastPart = stored
-  const isUnsplit = header === undefined
-  if (isUnsplit) {
-    wholeRecords.push({ ...stored, firstPart: stored.index })
-    return
-  }
-  log.hasParts = true
-  log.writesParts = true
-
-  if (partNumber === '0') attempts.set(id, { firstPart: stored.index, parts: [], seenAt: 0 })
-  // An unknown attempt has lost the race for its record, and its first parts may be trimmed. It is ignored.
-  const attempt = attempts.get(id)
-  if (attempt === undefined) return
-  attempt.seenAt = performance.now()
-  attempt.parts.push(stored.record.subarray(mark.length + header.length))
-  if (attempt.parts.length < Number(count)) return
-  wholeRecords.push({ index: Number(number), record: Buffer.concat(attempt.parts), firstPart: attempt.firstPart })
-  attempts.clear()
-}
-
-/** Reads and takes the parts after the last known one. Returns whether there were any. */
-async function readNewParts(log: PartLog): Promise<boolean> {
-  const { store, refuse, lastPart: knownPart } = log
-  // The known part is read again, because it proves that the store has not gone back.
-  const records = await store.read(knownPart?.index ?? 0)
-  const [firstRead] = records
-  log.hasGoneBack ||= knownPart !== null && hasLost(knownPart, firstRead)
-  if (log.hasGoneBack) return false
-
-  // If another process has trimmed parts that this one has never read, the unfinished attempts may lack some.
-  const hasMissedParts = knownPart !== null && Number(firstRead?.index) > knownPart.index + 1
-  if (hasMissedParts) log.attempts.clear()
-  const knownIndex = knownPart?.index ?? -1
-  for (const stored of records) if (stored.index > knownIndex) takePart(log, stored)
-
-  // A trim always leaves a whole record. So a store that begins after index 0 without one has lost its start.
-  const { lastPart, wholeRecords } = log
-  if (lastPart !== null && wholeRecords.length === 0 && (firstRead?.index ?? 0) > 0) throw refuse('gap')
-  return lastPart !== knownPart
-}
-
-/** Forgets the whole records before an index. The last record stays, because an append compares its index. */
-function forgetBefore(log: PartLog, from: number): void {
-  const lastOffset = log.wholeRecords.length - 1
-  log.wholeRecords = log.wholeRecords.filter(({ index }, offset) => index >= from || offset === lastOffset)
-}
-
-async function appendAndTake(log: PartLog, stored: StoredRecord): Promise<boolean> {
+/** Appends one part or unsplit record to the host's store, and returns whether the store has taken it. */
+async function appendToStore(log: PartLog, stored: StoredRecord): Promise<boolean> {
   const isStored = await log.store.append(stored)
-  if (isStored) takePart(log, stored)
+  if (isStored) addStored(log, stored)
   return isStored
 }
 
-/** Stores a record part by part. Returns false if another record with its index is complete first. */
-async function appendInParts(log: PartLog, index: number, record: Uint8Array): Promise<boolean> {
-  const { refuse, mark, attempts, attemptIds } = log
-  const id = attemptIds.newId()
-  const parts = splitIntoParts(record)
-  while (!log.hasGoneBack && index === nextNumber(log)) {
+/** Stores a record part by part. It gives up once a read shows a whole record with that index, or a faulty store. */
+async function appendInParts(
+  log: PartLog,
+  writerId: string,
+  { index: recordIndex, record }: StoredRecord,
+): Promise<'done' | 'given-up'> {
+  const { refuse, mode, attempts } = log
+  const attemptId = newAttemptId(writerId)
+  const pieces = splitRecord(record)
+  while (!log.isRolledBack && recordIndex === nextRecordIndex(log)) {
+    const ownAttempt = attempts.get(attemptId)
     // Without this wait, a series of small records would keep a large one from ever being finished.
-    const hasBegun = attempts.has(id)
-    if (!hasBegun && attemptIds.isOthersTurn()) {
-      await pause(WAIT_MS)
+    if (ownAttempt === undefined && isAnotherWriterActive(log, writerId)) {
+      await pause(PAUSE_BETWEEN_READS_MS)
       await readNewParts(log)
       continue
     }
-    const partNumber = attempts.get(id)?.parts.length ?? 0
-    const headerLine = `${mark}${index} ${id} ${partNumber} ${parts.length}`
-    const nextPart = partAfter(log.lastPart, headerLine, parts.slice(partNumber, partNumber + 1))
-    const isStored = await appendAndTake(log, nextPart)
-    if (isStored && partNumber === parts.length - 1) return true
 
-    // If the store refuses a part, but shows no new one, the append gives up. Otherwise it could loop for ever.
-    const hasProgress = isStored || (await readNewParts(log))
-    if (!hasProgress) break
-    if (!isStored && hasChangedPart(attempts.get(id), parts)) throw refuse('damage')
+    const partNumber = ownAttempt?.pieces.length ?? 0
+    const part = encodePart(mode, { recordIndex, attemptId, partNumber, partCount: pieces.length }, pieces[partNumber])
+    const isStored = await appendToStore(log, { index: nextStoreIndex(log), record: part })
+    if (isStored && partNumber === pieces.length - 1) return 'done'
+    if (isStored) continue
+
+    // Usually a part of another process has taken the store index. If no read shows one, a retry could loop for ever.
+    const hasNewParts = await readNewParts(log)
+    if (!hasNewParts) return 'given-up'
+    if (hasChangedPart(attempts.get(attemptId), pieces)) throw refuse('damage')
   }
-  log.hasJustRead = true
-  return false
+  return 'given-up'
 }
 
-/** A store for records of any size. Only one call may run at a time, and `read` must follow a lost `append` at once. */
-export interface PartedStore extends BlockStore {
-  /** Whether a record would be stored whole, although it is larger than a part. */
-  readonly isOversized: (record: Uint8Array) => boolean
-  /** Stores all further records in parts. */
-  readonly useParts: () => void
-  /**
-   * Asks the writers of release 0.7 to wait for the next record, if the mark is empty. They wait only for an unfinished
-   * attempt, so this stores part 0 of 2, and never the other part.
-   */
-  readonly announce: () => Promise<void>
+async function announce(log: PartLog, writerId: string): Promise<void> {
+  if (log.mode.splits !== 'always') return
+  const header = { recordIndex: nextRecordIndex(log), attemptId: newAttemptId(writerId), partNumber: 0, partCount: 2 }
+  await appendToStore(log, { index: nextStoreIndex(log), record: encodePart(log.mode, header) })
+}
+
+interface PartTrim {
+  /** Deletes the parts before the whole record with this index. */
+  readonly trim: (recordIndex: number) => Promise<void>
+  /** Call it before the log forgets records. */
+  readonly rememberLastSnapshot: () => void
 }
 
 /**
- * Keeps records in `store` in parts.
- *
- * @param refuse - Creates the error for a damaged record, and for a store that lacks its first records.
- * @param mark - Begins each part. With a mark, records stay whole until `useParts`, or until the store has a part.
+ * A trim needs the store index at which a whole record begins. The log may have forgotten that record, if the trim is
+ * repeated or follows the snapshot of another process. So the starts of the last snapshot and the last trim are kept.
  */
-export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap') => Error, mark = ''): PartedStore {
-  const hasOnlyParts = mark === ''
-  const attempts = new Map<string, Attempt>()
-  const log: PartLog = {
-    store,
-    refuse,
-    mark,
-    attempts,
-    attemptIds: createAttemptIds(attempts),
-    wholeRecords: [],
-    lastPart: null,
-    hasParts: hasOnlyParts,
-    writesParts: hasOnlyParts,
-    hasGoneBack: false,
-    hasJustRead: false,
-  }
-  const { noteSnapshot, trim } = trimByParts(store, () => log.wholeRecords)
-
+function createPartTrim(log: PartLog): PartTrim {
+  let lastSnapshot: RecordStart | undefined
+  let lastTrim: RecordStart | undefined
   return {
-    isOversized: (record) => !log.writesParts && record.length > PART_BYTES,
-    useParts: () => {
-      log.writesParts = true
+    rememberLastSnapshot: () => {
+      const snapshot = log.wholeRecords.findLast(isSnapshot)
+      if (snapshot !== undefined) lastSnapshot = { index: snapshot.index, firstStoreIndex: snapshot.firstStoreIndex }
     },
-    announce: async () => {
-      if (!hasOnlyParts) return
-      const headerLine = `${nextNumber(log)} ${log.attemptIds.newId()} 0 2`
-      await appendAndTake(log, partAfter(log.lastPart, headerLine))
+    trim: async (recordIndex) => {
+      const knownStarts = [...log.wholeRecords, lastSnapshot, lastTrim]
+      const start = knownStarts.find((knownStart) => knownStart?.index === recordIndex)
+      if (start === undefined) return
+      lastTrim = { index: recordIndex, firstStoreIndex: start.firstStoreIndex }
+      await log.store.trim(start.firstStoreIndex)
     },
-    read: async (from) => {
-      if (!log.hasJustRead) await readNewParts(log)
-      log.hasJustRead = false
-      if (log.hasGoneBack) return []
-      noteSnapshot()
-      forgetBefore(log, from)
-      return log.wholeRecords.filter(({ index }) => index >= from)
-    },
-    append: async ({ index, record }) => {
-      if (record.length > MAX_WHOLE_BYTES) log.writesParts = true
-      if (!log.writesParts) return await appendAndTake(log, { index, record })
-      return await appendInParts(log, index, record)
-    },
+  }
+}
+
+/** Returns a store that keeps its records in `store`, and splits them as `mode` says. */
+export function storeInParts(store: BlockStore, refuse: RefuseParts, mode: PartMode): PartedStore {
+  const log = createPartLog(store, refuse, mode)
+  const writerId = randomHex()
+  const { trim, rememberLastSnapshot } = createPartTrim(log)
+  /**
+   * An append that gives up has just read the store. So the `read` after it needs no query. That query would delay the
+   * caller's next attempt, and give another writer the time to win again.
+   */
+  let hasJustRead = false
+
+  const useParts = (): void => {
+    if (log.stage === 'unsplit') log.stage = 'switching'
+  }
+  const read = async (from: number): Promise<readonly StoredRecord[]> => {
+    if (!hasJustRead) await readNewParts(log)
+    hasJustRead = false
+    // The caller expects its last known record in the result. So an empty result tells it of the rollback.
+    if (log.isRolledBack) return []
+    rememberLastSnapshot()
+    forgetRecordsBefore(log, from)
+    return log.wholeRecords.filter(({ index }) => index >= from)
+  }
+  const append = async ({ index, record }: StoredRecord): Promise<boolean> => {
+    if (record.length > MAX_UNSPLIT_BYTES) useParts()
+    if (log.stage === 'unsplit') return await appendToStore(log, { index, record })
+    const result = await appendInParts(log, writerId, { index, record })
+    if (result === 'given-up') hasJustRead = true
+    return result === 'done'
+  }
+  return {
+    read,
+    append,
     trim,
+    useParts,
+    isOversized: (record) => log.stage === 'unsplit' && record.length > PART_BYTES,
+    announce: () => announce(log, writerId),
   }
 }

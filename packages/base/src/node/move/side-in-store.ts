@@ -11,7 +11,8 @@ import { inSlices } from '../block/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
 import { callStore } from '../block-state/call-store.ts'
 import { encodeMarker, markerIn } from '../block-state/move-marker.ts'
-import { type PartedStore, partMarkOf, storeInParts } from '../block-state/record-parts.ts'
+import { ALWAYS_IN_PARTS, inPartsOnceTooLarge } from '../block-state/part-format.ts'
+import { type PartedStore, storeInParts } from '../block-state/record-parts.ts'
 import { damaged } from '../block-state/state-file-codec.ts'
 import { isSnapshot, openRecord, type Position, sealEvents, sealSnapshot } from '../block-state/store-records.ts'
 import type { Store, StoredRecord } from '../stores/store.ts'
@@ -45,9 +46,8 @@ function recordsOfState(block: Block, records: readonly StoredRecord[]): readonl
 
 /** Servers may write the store at the same time. Each write is a conditional append, and nothing is trimmed. */
 export async function sideInStore(block: Block, hostStore: Store): Promise<Side> {
-  // The secrets store each record in parts, so their parts need no mark that tells them from whole records.
-  const partMark = block.name === 'secrets' ? '' : partMarkOf(block.name)
-  const connect = (): PartedStore => storeInParts(callStore(block, hostStore), () => damaged(block), partMark)
+  const partMode = block.name === 'secrets' ? ALWAYS_IN_PARTS : inPartsOnceTooLarge(block.name)
+  const connect = (): PartedStore => storeInParts(callStore(block, hostStore), () => damaged(block), partMode)
   let store = connect()
   /** All records at first and after `refresh`. After `append`, only those from the index of that append on. */
   let lastRecords = await store.read(0)
