@@ -17,11 +17,19 @@ export interface Decision<State, Event> {
   readonly accepted: number
 }
 
+/**
+ * What a caller asks for. `decide` returns the events of the call.
+ *
+ * - `change`: a `commit` or a `rewrite`. Even without events, it must be sure that no failed write arrives after it.
+ * - `read`: a `sync`, which only wants the newest state.
+ * - `read-with-housekeeping`: a `sync` that also stores the events that are due, such as the time.
+ */
+export type CallRequest<State, Event> =
+  | { readonly kind: 'change' | 'read-with-housekeeping'; readonly decide: Decide<State, Event> }
+  | { readonly kind: 'read' }
+
 export interface Call<State, Event> {
-  /** Returns the call's events. It is null for a read, unless that read also stores housekeeping events. */
-  readonly decide: Decide<State, Event> | null
-  /** A read need not wait to learn whether an earlier, failed write was stored after all. */
-  readonly isRead: boolean
+  readonly request: CallRequest<State, Event>
   readonly resolve: (state: State) => void
   readonly reject: (error: unknown) => void
 }
@@ -66,7 +74,7 @@ export function decideCalls<State, Event>(
     const isRecordFull = !isRewrite && eventsJson.length > MAX_SHARED_LENGTH
     if (isRecordFull) break
     try {
-      const callEvents = call.decide?.(state) ?? []
+      const callEvents = call.request.kind === 'read' ? [] : call.request.decide(state)
       if (callEvents.length > 0) addEvents(callEvents)
       accepted += 1
       outcomes.push({ call, state, writes: isRewrite || callEvents.length > 0 })

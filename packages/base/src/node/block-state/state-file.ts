@@ -16,7 +16,7 @@ import type { KeyWrapper } from '../../ports.ts'
 import type { Block } from '../block/open-block.ts'
 import { isDiskFullError } from '../directory/data-directory.ts'
 import { replaceAtomically, systemFileSteps } from '../directory/replace-atomically.ts'
-import { callsOf, createGroupCommit, type Group } from './group-commit.ts'
+import { createCommitQueue, createRewriteQueue, type Group, type GroupResult } from './group-commit.ts'
 import {
   bytesUntilRetry,
   listSnapshot,
@@ -200,25 +200,25 @@ export async function openStateFile<State, Event>(
     else await loadFile(file, content)
   })
 
-  // Both writes return true, because a file has no other writer to which they could lose a race.
-  const commit = async (group: Group<State, Event>): Promise<boolean> => {
+  // Neither write needs another turn, because a file has no other writer to which they could lose a race.
+  const commit = async (group: Group<State, Event>): Promise<GroupResult> => {
     await commitGroup(file, group)
-    return true
+    return 'done'
   }
   // A rewrite replaces the whole file, also without events, so that removed data leaves the disk.
-  const rewrite = async ({ decide }: Group<State, Event>): Promise<boolean> => {
+  const rewrite = async ({ decide }: Group<State, Event>): Promise<GroupResult> => {
     const decision = decide(file.state)
     const hasAcceptedCall = decision.accepted > 0
     if (hasAcceptedCall || file.isInDoubt) await writeSnapshot(file, decision.state)
-    return true
+    return 'done'
   }
-  const durable = (): State => file.state
+  const durableState = (): State => file.state
   const isInDoubt = (): boolean => file.isInDoubt
-  const queueOptions = { block, inTurn: block.inTurn, evolve: rules.evolve, durable, isInDoubt }
+  const queueOptions = { block, inTurn: block.inTurn, evolve: rules.evolve, durableState, isInDoubt }
   return {
-    ...callsOf(block, createGroupCommit({ ...queueOptions, write: commit })),
-    state: durable,
-    rewrite: createGroupCommit({ ...queueOptions, write: rewrite, isRewrite: true }),
+    ...createCommitQueue({ ...queueOptions, write: commit }),
+    state: durableState,
+    rewrite: createRewriteQueue({ ...queueOptions, write: rewrite }),
     listen: file.changed.listen,
     // No other process writes the file, so the state in memory is always current.
     currentUntil: () => Infinity,
