@@ -1,7 +1,8 @@
-// Follows the records of a block in a store, and authenticates each before it is applied. A store that has lost or
-// replaced a known record may have lost an eviction, so the reader then fails for good.
+// Reads the records of a block from a store, and keeps the state after them. Each record is authenticated before its
+// events are applied. A store that has lost or replaced a known record may have lost an eviction, so the reader then
+// refuses all further reads.
 
-import { createNotifier } from '../../async/notifier.ts'
+import { createNotifier, type Notifier } from '../../async/notifier.ts'
 import { errorCodeOf } from '../../errors/coded-errors.ts'
 import type { KeyWrapper } from '../../ports.ts'
 import { inSlices } from '../block/in-slices.ts'
@@ -16,22 +17,72 @@ import { isSnapshot, openRecord, type Position, type SealedRecord, tagOf } from 
 /** The last record that a process has read or written. */
 export interface LastRecord extends Pick<SealedRecord, 'claimMs' | 'position'> {
   readonly bytes: number
-  /** The value of `performance.now()` when this process has learnt of it. */
+  /** The value of `performance.now()` when this process learnt of the record. */
   readonly seenAt: number
 }
 
 /** The state that a store has, as far as this process knows. Only one call may run at a time. */
 export interface StoreReader<State> extends Pick<BlockState<State, never>, 'currentUntil' | 'listen' | 'state'> {
-  /** Null until the store has a record. */
+  /** Returns the last known record, or null until the store has one. */
   readonly last: () => LastRecord | null
   /** Reads and applies the new records, and returns them. */
   readonly readToEnd: () => Promise<readonly StoredRecord[]>
-  /** Takes a record that this process has stored, with the state after it. */
+  /** Makes a record that this process has stored the last one. `state` is the state after that record. */
   readonly take: (stored: SealedRecord, state: State) => void
   /** Also accepts snapshots with this new unlock key from now on, because another process may have set it already. */
   readonly offerKey: (wrapper: KeyWrapper) => void
+  /** Whether the last read has failed, for any reason. */
   readonly isFailing: () => boolean
   readonly isRolledBack: () => boolean
+}
+
+/**
+ * What the reads have shown. A successful read makes the status `current` again, but no read follows `rolled-back`.
+ *
+ * - `current`: the last read has succeeded.
+ * - `store-failed`: the store could not be read, so it may have newer records.
+ * - `behind`: the store has a record that this process cannot open. An eviction may be in it, or follow it.
+ * - `rolled-back`: the store has lost or replaced a known record.
+ */
+type ReadStatus =
+  | { readonly kind: 'current' | 'store-failed' | 'behind' }
+  | { readonly kind: 'rolled-back'; readonly error: Error }
+
+/** What the functions of one reader share. */
+interface ReaderState<State, Event> {
+  readonly block: Block
+  readonly store: BlockStore
+  readonly rules: StateRules<State, Event>
+  readonly changes: Notifier
+  /** The state of the block after `lastRecord`. */
+  state: State
+  lastRecord: LastRecord | null
+  /** The unlock key that `offerKey` has got last. */
+  offeredWrapper: KeyWrapper | null
+  status: ReadStatus
+  /** The time of the block's clock at the last successful read. */
+  lastReadAt: number
+}
+
+/** Sets the final status `rolled-back`, and returns the error for this read and all later ones. */
+function markRolledBack<State, Event>(reader: ReaderState<State, Event>): Error {
+  const { name, Refusal } = reader.block
+  const error = new Refusal(
+    'STORE_ROLLED_BACK',
+    `the store has lost records of "${name}"; if you have restored it, open the block again and repeat the lost changes; otherwise run checkStore, because a driver or a column may change or cut records`,
+  )
+  reader.status = { kind: 'rolled-back', error }
+  return error
+}
+
+/**
+ * Whether the store has lost or replaced a known record. `records` is the result of a read from that record's index on.
+ * If it begins at a later index, the known record was only trimmed.
+ */
+function hasLostRecord(knownPosition: Position, records: readonly StoredRecord[]): boolean {
+  const [firstRecord] = records
+  if (firstRecord === undefined) return true
+  return firstRecord.index === knownPosition.index && tagOf(firstRecord) !== knownPosition.tag
 }
 
 /**
@@ -39,21 +90,91 @@ export interface StoreReader<State> extends Pick<BlockState<State, never>, 'curr
  * new key, and second the former one. Both are accepted, so a thief of the former key could forge a snapshot. This is
  * only a warning, because the key may change in both directions during a rolling restart.
  */
-function warnOfOtherKey({ name, formerWrapper }: Block, before: Position, { header }: Position): void {
-  if (formerWrapper() === null || header.wrapper === before.header.wrapper) return
+function warnIfKeyChanged({ name, formerWrapper }: Block, before: Position, after: Position): void {
+  const hasKeyPair = formerWrapper() !== null
+  if (!hasKeyPair || after.header.wrapper === before.header.wrapper) return
+  const placeInPair = after.header.wrapper === formerWrapper() ? 'second' : 'first'
   emitWarning(
-    `the state "${name}" in the store has changed to the ${header.wrapper === formerWrapper() ? 'second' : 'first'} unlock key of the pair; unless one of your processes did that, it is forged`,
+    `the state "${name}" in the store has changed to the ${placeInPair} unlock key of the pair; unless one of your processes did that, it is forged`,
     { code: 'LEASTWISE_UNLOCK_KEY_CHANGED' },
   )
 }
 
+function setLastRecord<State, Event>(reader: ReaderState<State, Event>, stored: SealedRecord, state: State): void {
+  const { position, claimMs, record } = stored
+  reader.state = state
+  reader.lastRecord = { position, claimMs, bytes: record.length, seenAt: performance.now() }
+}
+
 /**
- * Whether the store has lost or replaced a known record, judged by a read from that record's index on. If the result
- * begins at a later index, the known record was only trimmed.
+ * Authenticates the next record, and applies its events.
+ *
+ * @param knownStateId - The random id of the state before this read. It is undefined in the first read.
  */
-function hasLost(knownPosition: Position, [firstRecord]: readonly StoredRecord[]): boolean {
-  if (firstRecord === undefined) return true
-  return firstRecord.index === knownPosition.index && tagOf(firstRecord) !== knownPosition.tag
+async function applyRecord<State, Event>(
+  reader: ReaderState<State, Event>,
+  stored: StoredRecord,
+  knownStateId: string | undefined,
+): Promise<void> {
+  const { block, rules } = reader
+  const positionBefore = reader.lastRecord?.position ?? null
+  const openedRecord = await openRecord(block, positionBefore, stored, reader.offeredWrapper)
+  // A state keeps its id. Another id means that the store now holds another state under this name.
+  const isOtherState = knownStateId !== undefined && openedRecord.position.id !== knownStateId
+  if (isOtherState) throw markRolledBack(reader)
+  if (positionBefore !== null) warnIfKeyChanged(block, positionBefore, openedRecord.position)
+
+  const stateBefore = isSnapshot(openedRecord) ? rules.initial : reader.state
+  const stateAfter = await replay(rules, stateBefore, openedRecord.events)
+  setLastRecord(reader, openedRecord, stateAfter)
+}
+
+/** Reads and applies the records after the last known one, and returns them. */
+async function readNewRecords<State, Event>(reader: ReaderState<State, Event>): Promise<readonly StoredRecord[]> {
+  if (reader.status.kind === 'rolled-back') throw reader.status.error
+  const knownPosition = reader.lastRecord?.position
+  // The last known record is read again, to see that the store still has it.
+  const records = await reader.store.read(knownPosition?.index ?? 0)
+  if (knownPosition !== undefined && hasLostRecord(knownPosition, records)) throw markRolledBack(reader)
+
+  const knownIndex = knownPosition?.index ?? -1
+  const newRecords = records.filter(({ index }) => index > knownIndex)
+  // A snapshot has the whole state. The records before it are skipped, because they may have a former unlock key.
+  const lastSnapshotOffset = newRecords.findLastIndex(isSnapshot)
+  const neededRecords = lastSnapshotOffset === -1 ? newRecords : newRecords.slice(lastSnapshotOffset)
+  await inSlices(neededRecords, (stored) => applyRecord(reader, stored, knownPosition?.id))
+  return newRecords
+}
+
+function statusAfterFailure(status: ReadStatus, error: unknown): ReadStatus {
+  // A further failure does not change what is known about the records.
+  if (status.kind === 'rolled-back' || status.kind === 'behind') return status
+  // `STORE_FAILED` means that the read itself has failed. Any other error is about the records that it returned.
+  return { kind: errorCodeOf(error) === 'STORE_FAILED' ? 'store-failed' : 'behind' }
+}
+
+/** Reads the new records, and updates the status. It calls the listeners after new records, and after a failure. */
+async function readToEnd<State, Event>(reader: ReaderState<State, Event>): Promise<readonly StoredRecord[]> {
+  const lastRecordBefore = reader.lastRecord
+  try {
+    const newRecords = await readNewRecords(reader)
+    reader.lastReadAt = reader.block.clock.now()
+    reader.status = { kind: 'current' }
+    return newRecords
+  } catch (error) {
+    reader.status = statusAfterFailure(reader.status, error)
+    throw error
+  } finally {
+    if (reader.status.kind !== 'current' || reader.lastRecord !== lastRecordBefore) reader.changes.notify()
+  }
+}
+
+/** Returns the last time at which the state is known to be current. */
+function currentUntil<State, Event>({ status, lastReadAt }: ReaderState<State, Event>): number {
+  if (status.kind === 'current') return Infinity
+  if (status.kind === 'store-failed') return lastReadAt
+  // The state is known to differ from that of the store, and nobody knows since when.
+  return -Infinity
 }
 
 export function createStoreReader<State, Event>(
@@ -61,82 +182,31 @@ export function createStoreReader<State, Event>(
   store: BlockStore,
   rules: StateRules<State, Event>,
 ): StoreReader<State> {
-  const { name, clock, Refusal } = block
-  const changed = createNotifier()
-  let state = rules.initial
-  let last: LastRecord | null = null
-  let offeredWrapper: KeyWrapper | null = null
-  let lastReadAt = clock.now()
-  let isFailing = false
-  /** The store has a record that this process cannot open. An eviction may follow it. */
-  let isBehind = false
-  /** A store that went back may have lost an eviction, so this error is final. */
-  let rollbackError: Error | null = null
-
-  const rolledBack = (): Error =>
-    (rollbackError ??= new Refusal(
-      'STORE_ROLLED_BACK',
-      `the store has lost records of "${name}"; if you have restored it, open the block again and repeat the lost changes; otherwise run checkStore, because a driver or a column may change or cut records`,
-    ))
-  const advance = ({ position, claimMs, record }: SealedRecord, nextState: State): void => {
-    state = nextState
-    last = { position, claimMs, bytes: record.length, seenAt: performance.now() }
+  const reader: ReaderState<State, Event> = {
+    block,
+    store,
+    rules,
+    changes: createNotifier(),
+    state: rules.initial,
+    lastRecord: null,
+    offeredWrapper: null,
+    status: { kind: 'current' },
+    lastReadAt: block.clock.now(),
   }
-  const readAfter = async (knownPosition: Position | undefined): Promise<readonly StoredRecord[]> => {
-    if (rollbackError !== null) throw rollbackError
-    // The last known record is read again, because it proves that the store has not gone back.
-    const records = await store.read(knownPosition?.index ?? 0)
-    if (knownPosition !== undefined && hasLost(knownPosition, records)) throw rolledBack()
-    const newRecords = records.filter(({ index }) => index > (knownPosition?.index ?? -1))
-    // The records before the last snapshot may have a former unlock key, so they are skipped.
-    const start = Math.max(0, newRecords.findLastIndex(isSnapshot))
-    await inSlices(newRecords.slice(start), async (stored) => {
-      const openedRecord = await openRecord(block, last?.position ?? null, stored, offeredWrapper)
-      // A state keeps its random id. Another id means that the store now holds another state under this name.
-      const isOtherState = knownPosition !== undefined && openedRecord.position.id !== knownPosition.id
-      if (isOtherState) throw rolledBack()
-      if (last !== null) warnOfOtherKey(block, last.position, openedRecord.position)
-      const stateBefore = isSnapshot(openedRecord) ? rules.initial : state
-      advance(openedRecord, await replay(rules, stateBefore, openedRecord.events))
-    })
-    return newRecords
-  }
-
   return {
-    state: () => state,
-    last: () => last,
-    readToEnd: async () => {
-      const lastBefore = last
-      try {
-        const newRecords = await readAfter(lastBefore?.position)
-        lastReadAt = clock.now()
-        isFailing = false
-        isBehind = false
-        return newRecords
-      } catch (error) {
-        isFailing = true
-        // `STORE_FAILED` means that the read itself has failed. Any other error is about the records that it returned.
-        isBehind ||= errorCodeOf(error) !== 'STORE_FAILED'
-        throw error
-      } finally {
-        if (isFailing || last !== lastBefore) changed.notify()
-      }
-    },
-    take: (stored, nextState) => {
-      advance(stored, nextState)
-      changed.notify()
+    state: () => reader.state,
+    last: () => reader.lastRecord,
+    readToEnd: () => readToEnd(reader),
+    take: (stored, state) => {
+      setLastRecord(reader, stored, state)
+      reader.changes.notify()
     },
     offerKey: (wrapper) => {
-      offeredWrapper = wrapper
+      reader.offeredWrapper = wrapper
     },
-    isFailing: () => isFailing,
-    isRolledBack: () => rollbackError !== null,
-    listen: changed.listen,
-    // The last time at which the state is known to be current. While reads succeed, that time has no end. After a
-    // record that does not open, the state is known to be outdated, so there is no such time.
-    currentUntil: () => {
-      if (isBehind) return -Infinity
-      return isFailing ? lastReadAt : Infinity
-    },
+    isFailing: () => reader.status.kind !== 'current',
+    isRolledBack: () => reader.status.kind === 'rolled-back',
+    listen: reader.changes.listen,
+    currentUntil: () => currentUntil(reader),
   }
 }
