@@ -82,7 +82,7 @@ function refuse(): never {
 function tableNamed(name: BlockName, moreRules: Partial<StateRules<Table, Change>> = {}): OpenSubject {
   const rules = { initial: {}, evolve, snapshot: Object.entries, create: () => [], ...moreRules }
   return async ({ base }, options, note) =>
-    await base.openBlock(name, options, Refusal as never, async (block) => {
+    await base.openBlock(name, options, Refusal, async (block) => {
       const stored = await base.openBlockState<Table, Change>(block, rules)
       const describe = (): string =>
         `${summarize(stored.state())}, current until ${stored.currentUntil()}, in doubt: ${stored.isInDoubt()}`
