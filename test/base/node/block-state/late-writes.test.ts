@@ -101,3 +101,16 @@ it.each(['commit', 'rewrite'] as const)(
     expect(table.isInDoubt()).toBe(false)
   },
 )
+
+it('a large change that has failed is not repeated if another process has trimmed its index', async () => {
+  const { store, real } = spiedStore()
+  const table = await openTable({ store })
+  const other = await openTable({ store: real })
+  store.append.mockImplementationOnce(async (...call) => {
+    await real.append(...call)
+    await other.remove('task')
+    throw TIMEOUT
+  })
+  await expect(table.set('task', 'x'.repeat(300_000))).rejects.toThrowCode('STORE_FAILED')
+  expect(await other.sync()).toEqual({})
+})

@@ -36,6 +36,13 @@ export interface StoreReader<State> extends Pick<BlockState<State, never>, 'curr
   readonly isRolledBack: () => boolean
 }
 
+/** Returns the position of the last record. Call it only after the state was read or created. */
+export function lastPositionOf(reader: Pick<StoreReader<unknown>, 'last'>): Position {
+  const lastRecord = reader.last()
+  if (lastRecord === null) throw new TypeError('an open state always has a record')
+  return lastRecord.position
+}
+
 /**
  * What the reads have shown. A successful read makes the status `current` again, but no read follows `rolled-back`.
  *
