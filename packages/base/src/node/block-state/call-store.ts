@@ -38,7 +38,7 @@ const isInOrder = (records: readonly Partial<StoredRecord>[], from: number): boo
 const hasClearKey = (record: Uint8Array): boolean =>
   /leastwise-[a-z]+ \d+ clear /.test(String.fromCharCode(...record.subarray(0, 128)))
 
-interface StoreCalls extends BlockStore {
+export interface StoreCalls extends BlockStore {
   readonly pollMs: number
   /**
    * Like the queue of the block. A job fails at once if the store has fallen silent while the job waited. The store

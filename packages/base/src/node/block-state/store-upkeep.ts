@@ -30,7 +30,8 @@ export function poll(block: Block, pauseMs: number, polled: PolledState): void {
   readLater()
 }
 
-interface Trim {
+export interface Trim {
+  /** Deletes the records before an index. A failure only gives a warning. */
   readonly trim: (before: number) => Promise<void>
   readonly repeatTrim: () => Promise<void>
   /** Returns the error of the last `trim`, if the store has not returned the snapshot unchanged. */
@@ -78,7 +79,7 @@ const MAX_STREAK_MS = 1000
 const WRITES_PER_REST = 8
 const MAX_REST_MS = 250
 
-interface Pacer {
+export interface Pacer {
   /** Notes a write that began at this value of `performance.now()`, and has just ended. */
   readonly wrote: (beganAt: number) => void
   readonly restIfDue: () => Promise<void>

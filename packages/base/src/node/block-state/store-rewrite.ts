@@ -1,0 +1,89 @@
+// Replaces all records of a store by a snapshot, because a caller needs the older ones gone. They may hold a removed
+// secret, or open with a former unlock key. Unlike a routine snapshot, a rewrite is repeated until it wins its race.
+// Each attempt takes a turn of its own, so that the other calls of this process pass in between.
+
+import type { KeyWrapper } from '../../ports.ts'
+import { createRewriteQueue, type Group, type GroupResult, type QueueOptions } from './group-commit.ts'
+import { warnOfSnapshot } from './snapshots.ts'
+import type { BlockState } from './state-types.ts'
+import { lastPositionOf } from './store-reader.ts'
+import type { StoreSession } from './store-session.ts'
+import { writeSnapshot } from './store-snapshots.ts'
+import type { WriteResult } from './store-writer.ts'
+
+// Limit: attempts of `secrets.remove` or `lock` beside other writers of a `store`.
+// Beyond it: a warning, and it goes on. Listed under "Formats".
+const ATTEMPTS_BEFORE_WARNING = 10
+const CLAIMS_PER_ATTEMPT = 16
+
+/** `out-of-claims` means that another process has overtaken each claim that one attempt may make. */
+type ClaimResult = 'done' | 'out-of-claims'
+
+/** Asks all other writers to wait, because a snapshot takes longer than the pause between the writes of a busy one. */
+async function claimNextRecord<State, Event>({ store, writer }: StoreSession<State, Event>): Promise<ClaimResult> {
+  let lostClaims = 0
+  while ((await writer.claim()) === 'overtaken') {
+    lostClaims += 1
+    if (lostClaims === CLAIMS_PER_ATTEMPT) return 'out-of-claims'
+  }
+  // The writers of release 0.7 ignore claims, so they are asked in their own way.
+  await store.announce()
+  return 'done'
+}
+
+/** Makes one attempt to replace all records by the state after the events of a group. */
+async function attemptRewrite<State, Event>(
+  session: StoreSession<State, Event>,
+  { decide, retries }: Group<State, Event>,
+  newWrapper: KeyWrapper | null,
+): Promise<ClaimResult | WriteResult> {
+  const { block, reader, writer, trim } = session
+  if (retries === ATTEMPTS_BEFORE_WARNING)
+    warnOfSnapshot(block, new Error('each attempt conflicted with a write of another process'))
+  await reader.readToEnd()
+
+  // The first attempt only waits for the claim of another process. Each later one makes a claim of its own.
+  const isFirstAttempt = retries === 0
+  if (isFirstAttempt && (await writer.awaitClaim()) === 'overtaken') return 'overtaken'
+  if (!isFirstAttempt && (await claimNextRecord(session)) === 'out-of-claims') return 'out-of-claims'
+
+  const decision = decide(reader.state())
+  const hasAcceptedCall = decision.accepted > 0
+  if (hasAcceptedCall) return await writeSnapshot(session, decision.state, { newWrapper, probesSizeLimit: true })
+
+  // All calls were refused. One of them may repeat a removal whose process has died between its snapshot and its trim.
+  // The removed data is then still in the older records, so they are trimmed now.
+  await trim(lastPositionOf(reader).snapshotIndex)
+  // The refusals are true only if no failed write of this process can still arrive.
+  return await writer.fence()
+}
+
+/** Returns the two methods that replace all records by a snapshot. `rewrap` also changes the unlock key. */
+export function createRewrites<State, Event>(
+  session: StoreSession<State, Event>,
+  queueOptions: Omit<QueueOptions<State, Event>, 'write'>,
+): Pick<BlockState<State, Event>, 'rewrap' | 'rewrite'> {
+  const { block, reader, snapshotDamage } = session
+  /** The new unlock key while `rewrap` runs. Otherwise it is null, and a snapshot keeps the present key. */
+  let newWrapper: KeyWrapper | null = null
+
+  const write = async (group: Group<State, Event>): Promise<GroupResult> => {
+    const result = await attemptRewrite(session, group, newWrapper)
+    return result === 'done' ? 'done' : 'try-again'
+  }
+  const rewrite = createRewriteQueue({ ...queueOptions, write })
+
+  const rewrap = async (wrapper: KeyWrapper): Promise<void> => {
+    // The store may already have a snapshot with this key: from another process, or from a write that seemed to fail.
+    reader.offerKey(wrapper)
+    newWrapper = wrapper
+    await rewrite(() => []).finally(() => {
+      newWrapper = null
+    })
+    // If the new snapshot reads back damaged, only the former key opens a whole state. So `lock` must fail, or the host
+    // would discard that key.
+    const damage = snapshotDamage()
+    if (damage !== null) throw new block.Refusal('STORE_FAILED', `keep both unlock keys: ${damage.message}`)
+  }
+  return { rewrite, rewrap }
+}
