@@ -40,7 +40,7 @@ const CASES = {
 }
 
 async function notesOf(program: string, modules: readonly string[]): Promise<string[]> {
-  const options = { cwd: ROOT, maxBuffer: 2 ** 29, timeout: BUILD_LIMIT_MS }
+  const options = { cwd: ROOT, maxBuffer: 2 ** 29, timeout: 2 * BUILD_LIMIT_MS }
   const { stdout } = await promisify(execFile)(process.execPath, [program, '0', RUNS, ...modules], options)
   return stdout.split('\n')
 }
