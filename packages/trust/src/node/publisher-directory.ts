@@ -1,19 +1,19 @@
-// Takes a change through an operator's directory: it is signed, and then published, or kept for the other operators.
+// Signs a change in an operator's directory. With all signatures, the change becomes the next publication in the folder
+// `public`. Otherwise it waits in the folder `draft`, until other operators have countersigned it.
 //
-// A change waits in the folder `draft` until it has all signatures. It then becomes the next publication, which is one
-// version of all signed metadata, in the folder `public`. The file `keys/seen` remembers the root and the versions, so
-// that an older folder is refused.
+// A publication is one version of all signed metadata. It has the format of TUF, with one file for each role. People
+// sign the root and the lists of work. The roles `snapshot` and `timestamp` are signed last, and show that the other
+// files are fresh.
 //
-// The metadata has the format of TUF, with one signed file for each role. People sign the root and the lists of work.
-// The roles `snapshot` and `timestamp` are signed last, and show that the other files are fresh.
+// A change passes through these forms, which `edition.ts` computes:
+// 1. `Edits` are the new contents of some files.
+// 2. A `Draft` has these contents with their next versions, and the signatures so far.
+// 3. A `Publication` has all files, with a new snapshot and a new timestamp.
 //
-// A `Desk` is the context of a change: the present publication, the operator's keys and the time. `DraftFacts` say
-// which signatures a draft still lacks. Null in their place means that the change is published.
+// Each step gets a `Desk`, which holds the present publication, the operator's keys and the time.
 
-import { join } from 'node:path'
 import { TrustError } from '../errors.ts'
 import { findWarnings } from '../publish/warnings.ts'
-import { decodeSeen, encodeSeen } from '../verify/seen.ts'
 import { type Draft, draftId, readDraft, writeDraft } from './draft.ts'
 import {
   complete,
@@ -26,9 +26,8 @@ import {
   rolesOf,
   signDraft,
 } from './edition.ts'
-import { fileMemory } from './file-memory.ts'
-import { readOwnPublication } from './own-publication.ts'
-import { type Publication, writePublication } from './publication.ts'
+import type { PublicFolder } from './public-folder.ts'
+import type { Publication } from './publication.ts'
 import { changeWarnings } from './publisher-warnings.ts'
 import type { SigningKeys } from './signing-keys.ts'
 
@@ -39,152 +38,182 @@ export interface PublisherSettings {
   readonly freshMs: number | undefined
   /** Reports an important warning: to `onWarning`, or else as a process warning. */
   readonly warn: (message: string) => void
-  /** The host's listener. Only it gets the less important warnings. */
+  /** The application's listener. Only it gets the less important warnings. */
   readonly onWarning: ((message: string) => void) | undefined
 }
 
-/** The folder `public`, and the memory of its versions. */
-export interface PublicFolder {
-  readonly path: string
-  /**
-   * The versions that a timer has signed on a server, by role. The comparison with that server's copy fills it. `read`
-   * reports at least these, so the next publication exceeds them.
-   */
-  readonly usedVersions: Map<string, number>
-  readonly read: () => Promise<Publication>
-  readonly store: (next: Publication, before: Publication | null) => Promise<void>
+/** This operator has signed the draft, but that is not enough. `facts` says which signatures it lacks. */
+interface Unfinished {
+  readonly status: 'lacks-signatures'
+  readonly draft: Draft
+  readonly facts: DraftFacts
 }
 
-/** The calls that sign and publish. `change` and `countersign` wait for their turn; `publish` and `finish` do not. */
+type SigningResult = { readonly status: 'signed'; readonly publication: Publication } | Unfinished
+
+type PublishingResult = { readonly status: 'published' } | Unfinished
+
+/** What the public methods of a publisher return: the draft that waits for signatures, or null if none waits. */
+type WaitingDraft = DraftFacts | null
+
+export const waitingDraftOf = (result: PublishingResult): WaitingDraft =>
+  result.status === 'published' ? null : result.facts
+
+/** The calls that sign and publish. Only one of them may use the directory at a time. */
 export interface Publishing {
+  /** Runs `work` after all earlier work has ended. `change` and `countersign` call it themselves. */
   readonly inTurn: <Value>(work: () => Promise<Value>) => Promise<Value>
-  /** Signs the draft with this operator's keys. Publishes it if that is enough, and otherwise returns it. */
-  readonly finish: (draft: Draft, desk: Desk) => Promise<{ readonly draft: Draft; readonly facts: DraftFacts | null }>
-  /** Signs the edits. Publishes them, or saves them as a draft. */
-  readonly publish: (edits: Edits, published: Publication | null) => Promise<DraftFacts | null>
-  /** Publishes what `edit` returns for the present publication. It is refused while a draft waits. */
-  readonly change: (edit: (published: Publication) => Edits | Promise<Edits>) => Promise<DraftFacts | null>
-  readonly countersign: (id: string) => Promise<DraftFacts | null>
-  /** Delays the saving of a new key until its change is signed. */
+  /** Signs a draft with this operator's keys, and publishes it if that is enough. It never changes the folder `draft`. */
+  readonly finish: (draft: Draft, desk: Desk) => Promise<PublishingResult>
+  /** Signs the edits. Publishes them, or saves them as a draft. `published` is null before the first publication. */
+  readonly publish: (edits: Edits, published: Publication | null) => Promise<WaitingDraft>
+  /** Like `publish`, with the edits that `edit` returns for the present publication. It is refused while a draft waits. */
+  readonly change: (edit: (published: Publication) => Edits | Promise<Edits>) => Promise<WaitingDraft>
+  /** Adds this operator's signatures to the saved draft, and publishes it if that is enough. */
+  readonly countersign: (id: string) => Promise<WaitingDraft>
+  /**
+   * Delays the saving of a new key until its change is signed. If the operator has forgotten to give the passphrase,
+   * the signing then fails before the new key can be saved unencrypted.
+   */
   readonly saveWhenSigned: (save: () => Promise<void>) => void
-  /** Sets the check that `finish` runs before it writes a publication, such as that a server has no newer one. */
+  /** Sets a check that runs before each publication is written, such as that a server has no newer one. */
   readonly beforePublishing: (check: (() => Promise<unknown>) | null) => void
 }
 
-export function openPublicFolder(directory: string): PublicFolder {
-  const path = join(directory, 'public')
-  const memory = fileMemory(join(directory, 'keys', 'seen'))
-  const usedVersions = new Map<string, number>()
-  return {
-    path,
-    usedVersions,
-    read: async () => {
-      const seen = await memory.load()
-      if (seen === null)
-        throw new TrustError('STATE_LOST', 'what this operator had seen of the repository is gone; restore it')
-      const published = await readOwnPublication(path, decodeSeen(seen))
-      const versions = [...published.versions].map(
-        ([role, own]) => [role, Math.max(own, usedVersions.get(role) ?? 0)] as const,
-      )
-      return { ...published, versions: new Map(versions) }
-    },
-    store: async (next, before) => {
-      await writePublication(path, next, before)
-      // The file has the format of a node's memory. A publisher needs no time and no files in it.
-      await memory.save(encodeSeen({ root: next.root.bytes, versions: next.versions, time: 0, files: new Map() }))
-    },
+/** What the steps of one publisher share. */
+interface PublisherState {
+  readonly publicFolder: PublicFolder
+  readonly draftFolder: string
+  readonly settings: PublisherSettings
+  /** Each function saves one new key of the present change. */
+  pendingKeySaves: (() => Promise<void>)[]
+  checkBeforePublishing: (() => Promise<unknown>) | null
+}
+
+const NO_DRAFT: Draft = /* @__PURE__ */ new Map()
+
+function deskFor({ settings }: PublisherState, published: Publication | null): Desk {
+  const { keys, now } = settings
+  return { published, keys, now: now() }
+}
+
+/** Adds all signatures for which this operator has the keys. It writes nothing. */
+async function signWithOwnKeys(draft: Draft, desk: Desk, freshMs: number | undefined): Promise<SigningResult> {
+  const signedDraft = await signDraft(draft, desk)
+  const facts = factsOf(signedDraft, desk.published)
+  const lacksSignatures = facts.roles.some(({ missing }) => missing !== 0)
+  if (lacksSignatures) return { status: 'lacks-signatures', draft: signedDraft, facts }
+
+  // `complete` adds the snapshot and the timestamp. If this operator cannot sign them, it returns those roles instead.
+  const completed = await complete(signedDraft, desk, freshMs)
+  const isPublication = 'files' in completed
+  if (isPublication) return { status: 'signed', publication: completed }
+  const roles = [...facts.roles, ...completed]
+  return { status: 'lacks-signatures', draft: signedDraft, facts: { ...facts, roles } }
+}
+
+async function saveNewKeys(state: PublisherState): Promise<void> {
+  const saves = state.pendingKeySaves
+  state.pendingKeySaves = []
+  for (const save of saves) await save()
+}
+
+/** Reports the problems of a new publication. Without `onWarning`, it does so only if a role has expired. */
+function warnOfPublication(publication: Publication, desk: Desk, { warn, onWarning }: PublisherSettings): void {
+  const roles = rolesOf(publication)
+  const hasListener = onWarning !== undefined
+  const hasExpiredRole = roles.some(({ expires }) => expires <= desk.now)
+  if (hasListener || hasExpiredRole) for (const warning of findWarnings(publication.top, roles, desk.now)) warn(warning)
+  if (hasListener) for (const warning of changeWarnings(publication, desk)) onWarning(warning)
+}
+
+async function finish(state: PublisherState, draft: Draft, desk: Desk): Promise<PublishingResult> {
+  const { publicFolder, settings } = state
+  const signing = await signWithOwnKeys(draft, desk, settings.freshMs)
+  if (signing.status === 'lacks-signatures') {
+    await saveNewKeys(state)
+    return signing
   }
+  const { checkBeforePublishing } = state
+  await checkBeforePublishing?.()
+  await saveNewKeys(state)
+  await publicFolder.store(signing.publication, desk.published)
+  warnOfPublication(signing.publication, desk, settings)
+  return { status: 'published' }
+}
+
+/** Like {@link finish}, but saves an unfinished draft for the other operators, and removes a published one. */
+async function finishOrSaveDraft(state: PublisherState, draft: Draft, desk: Desk): Promise<WaitingDraft> {
+  const result = await finish(state, draft, desk)
+  await writeDraft(state.draftFolder, result.status === 'published' ? NO_DRAFT : result.draft)
+  return waitingDraftOf(result)
+}
+
+async function publish(state: PublisherState, edits: Edits, published: Publication | null): Promise<WaitingDraft> {
+  const desk = deskFor(state, published)
+  return await finishOrSaveDraft(state, draftOf(edits, desk), desk)
+}
+
+async function change(state: PublisherState, edit: Parameters<Publishing['change']>[0]): Promise<WaitingDraft> {
+  const savedDraft = await readDraft(state.draftFolder)
+  if (savedDraft.size > 0)
+    throw new TrustError(
+      'DRAFT_WAITING',
+      'another change waits for signatures; countersign it, or discard it by removing the folder draft',
+    )
+  const published = await state.publicFolder.read()
+  try {
+    const edits = await edit(published)
+    return await publish(state, edits, published)
+  } finally {
+    // The next change must not save the new keys of a change that has failed.
+    state.pendingKeySaves = []
+  }
+}
+
+async function countersign(state: PublisherState, id: string): Promise<WaitingDraft> {
+  const published = await state.publicFolder.read()
+  const draft = await readDraft(state.draftFolder)
+  const hasNextVersions = [...draft].every(([role, { body }]) => body.get('version') === nextVersion(role, published))
+  if (draft.size === 0 || draftId(draft) !== id || !hasNextVersions)
+    throw new TrustError('DRAFT_CHANGED', 'no draft with this content can be published now; look at the present one')
+  return await finishOrSaveDraft(state, draft, deskFor(state, published))
 }
 
 function createQueue(): Publishing['inTurn'] {
   let lastTurn: Promise<unknown> = Promise.resolve()
   return async (work) => {
-    const mine = lastTurn.then(work)
-    lastTurn = mine.catch(() => undefined)
-    return await mine
+    const thisTurn = lastTurn.then(work)
+    // A failure does not stop the later turns.
+    lastTurn = thisTurn.catch(() => undefined)
+    return await thisTurn
   }
-}
-
-/** Reports the problems of a new publication. Without `onWarning`, it does so only if a role has expired. */
-function warnOfPublication(next: Publication, desk: Desk, { warn, onWarning }: PublisherSettings): void {
-  const roles = rolesOf(next)
-  if (onWarning !== undefined || roles.some(({ expires }) => expires <= desk.now))
-    for (const warning of findWarnings(next.top, roles, desk.now)) warn(warning)
-  if (onWarning !== undefined) for (const warning of changeWarnings(next, desk)) onWarning(warning)
 }
 
 export function createPublishing(
-  { read, store }: PublicFolder,
+  publicFolder: PublicFolder,
   draftFolder: string,
   settings: PublisherSettings,
 ): Publishing {
-  const { keys, now, freshMs } = settings
+  const state: PublisherState = {
+    publicFolder,
+    draftFolder,
+    settings,
+    pendingKeySaves: [],
+    checkBeforePublishing: null,
+  }
   const inTurn = createQueue()
-  /**
-   * New keys are saved only after their change is signed. If the operator has forgotten to give the passphrase, the
-   * signing fails before the new keys can be saved unencrypted.
-   */
-  const unsavedKeys: (() => Promise<void>)[] = []
-  let checkPublishing: (() => Promise<unknown>) | null = null
-
-  const finish: Publishing['finish'] = async (draft, desk) => {
-    const { published } = desk
-    const signed = await signDraft(draft, desk)
-    const facts = factsOf(signed, published)
-    const hasAllSignatures = facts.roles.every(({ missing }) => missing === 0)
-    // `complete` adds a snapshot and a timestamp. It returns the publication, or the roles for which it lacks a key.
-    // While signatures are missing, it is not called, and `facts` already names the roles that lack them.
-    const outcome = hasAllSignatures ? await complete(signed, desk, freshMs) : []
-    const isPublication = 'files' in outcome
-    if (isPublication) await checkPublishing?.()
-    for (const save of unsavedKeys.splice(0)) await save()
-    if (!isPublication) return { draft: signed, facts: { ...facts, roles: [...facts.roles, ...outcome] } }
-    await store(outcome, published)
-    warnOfPublication(outcome, desk, settings)
-    return { draft: new Map(), facts: null }
-  }
-  /** Like `finish`, but saves an unfinished draft, so that the other operators can sign it. */
-  const finishOrWait = async (draft: Draft, desk: Desk): Promise<DraftFacts | null> => {
-    const { draft: rest, facts } = await finish(draft, desk)
-    await writeDraft(draftFolder, rest)
-    return facts
-  }
-  const publish: Publishing['publish'] = async (edits, published) => {
-    const desk = { published, keys, now: now() }
-    return await finishOrWait(draftOf(edits, desk), desk)
-  }
   return {
     inTurn,
-    finish,
-    publish,
-    change: async (edit) =>
-      await inTurn(async () => {
-        if ((await readDraft(draftFolder)).size > 0)
-          throw new TrustError(
-            'DRAFT_WAITING',
-            'another change waits for signatures; countersign it, or discard it by removing the folder draft',
-          )
-        const published = await read()
-        try {
-          return await publish(await edit(published), published)
-        } finally {
-          unsavedKeys.length = 0
-        }
-      }),
-    countersign: async (id) =>
-      await inTurn(async () => {
-        const [published, draft] = [await read(), await readDraft(draftFolder)]
-        const isNext = [...draft].every(([role, { body }]) => body.get('version') === nextVersion(role, published))
-        if (draft.size === 0 || draftId(draft) !== id || !isNext)
-          throw new TrustError(
-            'DRAFT_CHANGED',
-            'no draft with this content can be published now; look at the present one',
-          )
-        return await finishOrWait(draft, { published, keys, now: now() })
-      }),
-    saveWhenSigned: (save) => void unsavedKeys.push(save),
+    finish: (draft, desk) => finish(state, draft, desk),
+    publish: (edits, published) => publish(state, edits, published),
+    change: async (edit) => await inTurn(() => change(state, edit)),
+    countersign: async (id) => await inTurn(() => countersign(state, id)),
+    saveWhenSigned: (save) => {
+      state.pendingKeySaves.push(save)
+    },
     beforePublishing: (check) => {
-      checkPublishing = check
+      state.checkBeforePublishing = check
     },
   }
 }
