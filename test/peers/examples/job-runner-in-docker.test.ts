@@ -10,13 +10,23 @@ import { openPageMachine } from '../support/page-machine.ts'
 const PATIENCE = { timeout: 60_000, interval: 500 }
 const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/blocks/containers.md'), 'utf8')
 const FLAGS = /^docker run (.*) --cap-drop ALL/m.exec(PAGE)![1]!
+const TMPFS = /`(--tmpfs \/tmp\S*)`/.exec(PAGE)![1]!
 
 describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd', 'docker'), () => {
   let shell: PageShell
   const run = async (command: string): Promise<string> =>
     (await runCommand(shell, { line: 0, command, shown: '' })).trim()
-  const runJob = async (command: string): Promise<string> =>
-    await run(`node admin.ts output "$(node admin.ts submit ci '${command}')" || true`)
+  const runJob = async (command: string, zone = 'ci'): Promise<string> =>
+    await run(`node admin.ts output "$(node admin.ts submit ${zone} '${command}')" || true`)
+
+  async function startWorker(name: string, zone: string, moreFlags: string): Promise<void> {
+    await run(`TOKEN=$(JOIN_TOKEN=$(cat data/admin.token) node admin.ts token ${zone})
+      docker run ${FLAGS} --name ${name} ${moreFlags} --memory 400m --memory-swap 400m --network host \\
+        --env "JOIN_TOKEN=$TOKEN" --env NODE_OPTIONS \\
+        --volume /usr:/usr:ro --volume "$(realpath "$(command -v node)"):/node:ro" --volume /srv:/srv:ro \\
+        --tmpfs "$PWD/data:mode=700" --workdir "$PWD" worker /node worker.ts`)
+    await run(`docker logs --follow ${name} > ${name}.log 2>&1 & await_line ${name}.log 'in the zone ${zone}'`)
+  }
 
   beforeAll(async () => {
     shell = await openPageMachine()
@@ -25,19 +35,16 @@ describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd',
       await run('export NODE_OPTIONS=--import=$REPOSITORY/test/docs/strip-types.mjs')
     // The image has only the links into /usr, and the container mounts this machine's programs.
     await run(`docker() { ${program('docker')} --host unix:///run/docker.sock "$@"; }; PATH=/usr/sbin:/usr/bin start_docker
-      mkdir -p image/{etc,sbin,tmp}; cp -P /bin /lib* image; tar -c -C image . | docker import - worker`)
+      mkdir -p image/{etc,sbin,tmp}; chmod 1777 image/tmp; cp /etc/{passwd,group} image/etc
+      cp -P /bin /lib* image; tar -c -C image . | docker import - worker`)
     await run(`cp -r "$REPOSITORY/examples/job-runner" .; cd job-runner; node create-key.ts
       node server.ts > server.log 2>&1 & await_line server.log listening`)
-    await run(`TOKEN=$(JOIN_TOKEN=$(cat data/admin.token) node admin.ts token ci)
-      docker run ${FLAGS} --memory 400m --memory-swap 400m --network host --env "JOIN_TOKEN=$TOKEN" --env NODE_OPTIONS \\
-        --volume /usr:/usr:ro --volume "$(realpath "$(command -v node)"):/node:ro" --volume /srv:/srv:ro \\
-        --tmpfs "$PWD/data:mode=700" --workdir "$PWD" worker /node worker.ts`)
-    await run("docker logs --follow worker > worker.log 2>&1 & await_line worker.log 'in the zone ci'")
+    await startWorker('worker', 'ci', TMPFS)
   }, 240_000)
 
   afterAll(async () => {
     await using ending = shell as PageShell | undefined
-    await ending?.run('docker rm --force worker')
+    await ending?.run('docker rm --force worker mounting')
   })
 
   it('keeps no zombie of a process that a job has left behind', async () => {
@@ -59,5 +66,12 @@ describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd',
     skip((await run("docker info --format '{{.MemoryLimit}}'")) !== 'true', 'this machine cannot limit memory')
     expect(await runJob('tail /dev/zero')).toContain('out of memory')
     expect(await runJob('echo next')).toBe('next')
+  })
+
+  it('with the right to mount, stops a job that fills its home, and runs the next job', async ({ skip }) => {
+    skip((await run("docker info --format '{{.MemoryLimit}}'")) !== 'true', 'this machine cannot limit memory')
+    await startWorker('mounting', 'builds', '--cap-add SYS_ADMIN --security-opt apparmor=unconfined')
+    expect(await runJob('cat /dev/zero > a; du -m a', 'builds')).toMatch(/No space left on device\n200\s+a$/)
+    expect(await runJob('ls -A; id -gn', 'builds')).toBe('leastwise-task')
   })
 })

@@ -178,8 +178,10 @@ describe('the option files on a full tmpfs without root', requires('tmpfs'), () 
       signal: stop.signal,
       report,
     })
-    const reader = await files.provide({ root: undefined, ownValues: undefined })
-    const waiting = Promise.allSettled([files.provide({ root: undefined, ownValues: { pin: '1234' } })])
+    const reader = await files.provide({ root: undefined, ownValues: undefined, hasOwnSharedMemory: false })
+    const waiting = Promise.allSettled([
+      files.provide({ root: undefined, ownValues: { pin: '1234' }, hasOwnSharedMemory: false }),
+    ])
     await until('the report', () => report.mock.calls.length > 0)
     expect(fs.readdirSync(reader.directory)).toEqual(['db'])
     await reader.release()
