@@ -78,3 +78,20 @@ it.each([
   await using journal = await openJournal({ ...place, ...decider })
   expect(journal.state).toEqual({ count: 1, limit: 5 })
 })
+
+it('reads a getter of initial only once, and does not take it for a change', async () => {
+  const warnings = collectWarnings()
+  let reads = 0
+  const initial = {
+    limits: { rows: 5 },
+    rows: [] as string[],
+    get edition() {
+      reads += 1
+      return reads
+    },
+  }
+  const evolve = (state: typeof initial, row: string) => ({ ...state, limits: initial.limits, rows: [row] })
+  await using journal = await openJournal({ ...createPlace(), initial, evolve })
+  await journal.append('a row')
+  expect([journal.state, reads, warnings()]).toEqual([{ limits: { rows: 5 }, rows: ['a row'], edition: 1 }, 1, []])
+})
