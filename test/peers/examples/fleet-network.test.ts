@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
-import { listenForTest } from '../../support/forward-proxy.ts'
+import { listenForTest, startForwardProxy } from '../../support/forward-proxy.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import {
   installFleet,
@@ -161,8 +161,18 @@ describePeer('the connections of the agent of examples/fleet', lacks, () => {
     },
   )
 
-  describePeer('behind tinyproxy', lacksEnvProxy(), () => {
-    it('installs itself through the proxy, and names a refused login without its password', LIMIT, async () => {
+  describePeer('behind a forward proxy', lacksEnvProxy(), () => {
+    it('stops although a refusing proxy keeps the connection open', LIMIT, async () => {
+      const { port, command } = await startWithMachine()
+      const proxy = await startForwardProxy(407)
+      const variables = { HTTPS_PROXY: `http://${proxy.host}`, NODE_USE_ENV_PROXY: '1' }
+      const agent = startAgent(folder, `https://127.0.0.1:${port}`, command, variables)
+      await agent.waitFor('HTTP/1.1 407')
+      agent.signal('SIGTERM')
+      expect(await agent.exitCode).toBe(0)
+    })
+
+    it('installs itself through tinyproxy, and names a refused login without its password', LIMIT, async () => {
       const directory = tempDir()
       const certificate = await createNginxCertificate(directory)
       const { port, origin, command } = await startWithMachine()
