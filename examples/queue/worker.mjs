@@ -1,6 +1,6 @@
 // A worker of BullMQ. It holds no secret between its jobs: it asks the server at each attempt.
 import { once } from 'node:events'
-import { get } from 'node:https'
+import { get, globalAgent } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { Worker } from 'bullmq'
 import { openIdentity } from 'leastwise/identity/node'
@@ -8,12 +8,22 @@ import { createWebSocketStream, WebSocket } from 'ws'
 
 const { JOIN_TOKEN, ORIGIN = 'https://127.0.0.1:8443', REDIS_URL = 'redis://127.0.0.1:6379' } = process.env
 
+function connect({ host, port }) {
+  const socket = new WebSocket(`wss://${host}:${port}/leastwise`, {
+    agent: globalAgent, // With NODE_USE_ENV_PROXY=1, this agent uses the proxy in HTTPS_PROXY.
+    headers: { 'user-agent': 'queue-worker' }, // Some firewalls refuse a request without it.
+    followRedirects: true, // This is safe, because the identity verifies the server inside the WebSocket.
+    handshakeTimeout: 10_000,
+  })
+  return createWebSocketStream(socket)
+}
+
 // Only the first start needs the token. The identity renews its certificate by itself.
 const identity = await openIdentity({
   directory: process.argv[2] ?? 'worker',
   url: ORIGIN,
   token: JOIN_TOKEN,
-  connect: ({ host, port }) => createWebSocketStream(new WebSocket(`wss://${host}:${port}/leastwise`)),
+  connect,
 })
 console.log(`this is the node ${identity.nodeId} in the zone ${identity.zone}`)
 

@@ -14,6 +14,7 @@ import { startServer } from '../support/image-servers.ts'
 import { describePeer, needs, program } from '../support/needs.ts'
 import { payloadOf, startRecorder } from '../support/recorder.ts'
 import { BUILD_LIMIT_MS, installPackages } from '../support/user-project.ts'
+import { lacksEnvProxy, startTinyproxy } from '../support/web-proxies.ts'
 
 const FILES = filesOf('examples/queue')
 const PAGE = blocks(FILES.get('README.md')!)
@@ -50,7 +51,7 @@ function start(cwd: string, args: readonly string[], env: NodeJS.ProcessEnv) {
   return { input: child.stdin, exited, prints, type, stop, output: () => output }
 }
 
-const PEERS = needs('nginx', 'redis-server', 'openssl', 'setpriv')
+const PEERS = needs('nginx', 'redis-server', 'tinyproxy', 'openssl', 'setpriv')
 
 describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEERS, () => {
   it('retries a job, refuses an evicted worker, and shows no secret', { timeout: 2 * BUILD_LIMIT_MS }, async () => {
@@ -76,9 +77,9 @@ describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEE
     const settings = { REDIS_URL, PORT: `${serverPort}`, UNLOCK_KEY: generateUnlockKey() }
     let server = start(project, ['server.mjs'], settings)
     await server.prints('ready')
-    async function startWorker(directory: string, JOIN_TOKEN: string) {
+    async function startWorker(directory: string, JOIN_TOKEN: string, moreVariables: NodeJS.ProcessEnv = {}) {
       const env = { REDIS_URL, JOIN_TOKEN, ORIGIN: `https://127.0.0.1:${nginxPort}`, NODE_EXTRA_CA_CERTS: 'nginx.pem' }
-      const worker = start(project, [AGEING, 'worker.mjs', directory], env)
+      const worker = start(project, [AGEING, 'worker.mjs', directory], { ...env, ...moreVariables })
       await worker.prints(' in the zone ')
       return { ...worker, nodeId: /node (\w{25})/.exec(worker.output())![1]! }
     }
@@ -91,8 +92,14 @@ describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEE
     await server.type(LATER_COMMANDS.replace('NODE', first.nodeId))
     expect(await first.exited).toBe(0)
     expect(first.output().split(RETRIED)[1]).toBe('\njob 2 has failed: PEER_EVICTED\n')
-    const second = await startWorker('second', await server.type('invite pay'))
+    // It goes through a forward proxy, if this Node can do that.
+    await using tinyproxy = await startTinyproxy(project, nginxPort, 'ada:secret')
+    const beforeProxy = await startRecorder(`127.0.0.1:${tinyproxy.port}`)
+    const proxy = { HTTPS_PROXY: `http://ada:secret@${beforeProxy.host}`, NODE_USE_ENV_PROXY: '1' }
+    const second = await startWorker('second', await server.type('invite pay'), proxy)
     await second.prints(TAKEN_OVER)
+    expect(beforeProxy.sent().length > 0).toBe(lacksEnvProxy() === null)
+    expect(String(behindNginx.sent()[0])).toContain('user-agent: queue-worker')
 
     // The server stops in order while a worker is connected, and keeps its state.
     expect(await server.stop()).toBe(0)
