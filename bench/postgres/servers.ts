@@ -26,7 +26,7 @@ async function stop(server: ChildProcess): Promise<void> {
 }
 
 /** Starts PostgreSQL with its data in the directory. Returns null if it is not installed. */
-export async function startPostgres(directory: string) {
+export async function startPostgres(directory: string, moreFlags: readonly string[] = []) {
   const version = existsSync(VERSIONS) ? readdirSync(VERSIONS).at(-1) : undefined
   if (version === undefined) return null
   const data = join(directory, 'postgres')
@@ -37,7 +37,8 @@ export async function startPostgres(directory: string) {
   if (spawnSync(bin('initdb'), ['-D', data, '-U', 'postgres', '-A', 'trust'], options).status !== 0)
     throw new Error(`initdb failed in ${data}`)
   const port = await freePort()
-  const server = spawn(bin('postgres'), ['-D', data, '-h', '127.0.0.1', '-p', String(port), '-k', ''], options)
+  const flags = ['-D', data, '-h', '127.0.0.1', '-p', String(port), '-k', '', ...moreFlags]
+  const server = spawn(bin('postgres'), flags, options)
   const usedMs = new Map<string, number>()
   return {
     connectionString: `postgres://postgres@127.0.0.1:${port}/postgres`,
