@@ -79,7 +79,7 @@ export function createRoutineSnapshots<State, Event>(session: StoreSession<State
         if (result === 'done') break
         // If another process has written, the snapshot is left to a later commit.
         if (writer.ownLastRecord() === null) break
-        // Otherwise it is tried again, as after `too-large`. After a few such refusals, the writer splits it into parts.
+        // Otherwise it is tried again, as after `too-large`. After a few such results, the writer uses parts.
       }
     } catch (error) {
       warnOfSnapshot(block, error)
