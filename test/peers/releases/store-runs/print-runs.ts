@@ -14,6 +14,11 @@ for (const path of paths) modules.push(await import(pathToFileURL(path).href))
 const [base, raftlog, tokens] = modules
 const release = { base, raftlog, tokens } as Release
 
+// The first journal loads further modules. That takes real time, in which a simulated run would seem to hang.
+const store = release.tokens.memoryStore()
+const firstJournal = await release.raftlog.openJournal({ store, initial: 0, evolve: (state) => state })
+await firstJournal.close()
+
 for (let seed = Number(firstSeed); seed < Number(firstSeed) + Number(count); seed += 1) {
   const lines: string[] = []
   const note = (line: string): void => void lines.push(`seed ${seed} at ${performance.now()} ms: ${line}`)
