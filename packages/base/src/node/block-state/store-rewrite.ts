@@ -45,7 +45,10 @@ async function attemptRewrite<State, Event>(
   // The first attempt only waits for the claim of another process. Each later one makes a claim of its own.
   const isFirstAttempt = retries === 0
   if (isFirstAttempt && (await writer.awaitClaim()) === 'overtaken') return 'overtaken'
-  if (!isFirstAttempt && (await claimNextRecord(session)) === 'out-of-claims') return 'out-of-claims'
+  if (!isFirstAttempt) {
+    const claimResult = await claimNextRecord(session)
+    if (claimResult !== 'done') return claimResult
+  }
 
   const decision = decide(reader.state())
   const hasAcceptedCall = decision.accepted > 0
