@@ -118,6 +118,12 @@ describe('ephemeral programs', requires('mount', 'user namespaces'), () => {
       expect(await runMachine({ setup, rights, afterwards }, { job: { ...job, killsWorker: true } })).toBe('ended\n')
     })
 
+    it('have their own directory if a temporary directory of the machine is a link', async () => {
+      const setup = 'mount -t tmpfs -o mode=755 test /var && mkdir -m 1777 /var/data && ln -s data /var/tmp'
+      const printed = await runMachine({ setup, afterwards: 'ls /var/data' }, { copies })
+      expect(JSON.parse(printed)).toEqual({ outputs: COPIED, warnings: [] })
+    })
+
     it('read no copy of a private list of groups', async () => {
       const setup = 'install -m 600 /etc/group /mnt/group && mount --bind /mnt/group /etc/group'
       const script = 'cat /etc/group >/dev/null 2>&1 || echo private'

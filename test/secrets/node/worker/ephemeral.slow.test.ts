@@ -256,7 +256,7 @@ describe('an ephemeral program on a Mac', requires('POSIX'), () => {
       fs.writeFileSync(join(home, 'ledger'), 'figures')
       await end()
       expect(fs.readdirSync(home)).toEqual(['ledger'])
-      expect(errors).toMatchObject([{ message: expect.stringContaining(`left files in ${dirname(home)}`) }])
+      expect(errors.map(String)).toEqual([expect.stringContaining(`left files in ${dirname(home)}`)])
     } finally {
       spawnSync('umount', [home])
     }

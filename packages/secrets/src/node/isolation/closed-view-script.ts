@@ -1,7 +1,7 @@
 // The shell script of the closed view, which has only the system's directories and the paths that the host names.
 // `closed-view.ts` supplies its arguments.
 
-import { FIND_SPARE, hideSideFiles, MADE, printPasswd, RUN } from './isolation-script.ts'
+import { FIND_SPARE, hideSideFiles, MADE, printPasswd, runAsFirstProcess } from './isolation-script.ts'
 
 /**
  * The mount point on which a task's restricted root file system is built. Every machine has it, and the task does not
@@ -133,7 +133,7 @@ const suitSsh = (replacePasswd: string): string => `cover() {
 
 export function closedViewScript(): string {
   const addMissingAccount = `id -un || ${printPasswd('$(id -u):$(id -g)', '/')} | cover /etc/passwd`
-  return [mountClosedView(), suitSsh(addMissingAccount), RUN].join('\n')
+  return [mountClosedView(), suitSsh(addMissingAccount), runAsFirstProcess()].join('\n')
 }
 
 /** The home of an ephemeral program in the closed view. */
@@ -147,5 +147,5 @@ export function ephemeralClosedViewScript(): string {
   const createHome = `mkdir -m 700 ${CLOSED_HOME}`
   const putAccountFirst = `name=$(id -un) || name=leastwise-task
   printf '%s\\n' "$name:x:$(id -u):$(id -g):$name:${CLOSED_HOME}:/bin/sh" | cat - /etc/passwd | cover /etc/passwd`
-  return [mountClosedView(), createHome, suitSsh(putAccountFirst), RUN].join('\n')
+  return [mountClosedView(), createHome, suitSsh(putAccountFirst), runAsFirstProcess()].join('\n')
 }

@@ -5,7 +5,7 @@
 // a link that leads past a private directory.
 
 import { join } from 'node:path'
-import { FIND_SPARE, hideSideFiles, MADE, printPasswd, RUN } from './isolation-script.ts'
+import { FIND_SPARE, hideSideFiles, MADE, printPasswd, runAsFirstProcess } from './isolation-script.ts'
 import { TASK_USER_RANGE } from './task-user.ts'
 import { type TaskUser, TEMPORARY_DIRECTORIES, type View, type ViewRequest } from './view.ts'
 
@@ -74,7 +74,8 @@ const addAccount = (): string => `[ -z "$home" ] || (
 
 /**
  * Gives the user `$ids` an account, the directory `$home` and temporary directories, all on one tmpfs. Only the account
- * may fail. The home is mounted last, because its path may lie below a temporary directory.
+ * may fail. The home is mounted last, because its path may lie below a temporary directory. Such a directory may be a
+ * link, which a newer `mount` follows only with a final slash.
  */
 const addEphemeralAccount = (): string => `(
   ${ENTER_ACCOUNT} || exit
@@ -86,7 +87,7 @@ const addEphemeralAccount = (): string => `(
   mkdir -m 700 home
   chown "$ids" home
   for each in ${TEMPORARY_DIRECTORIES.join(' ')}; do
-    [ ! -d "$each" ] || "$mount" -n --no-canonicalize --bind "/proc/self/cwd$each" "$each"
+    [ ! -d "$each" ] || "$mount" -n --no-canonicalize --bind "/proc/self/cwd$each" "$each/"
   done
   "$mount" -n --no-canonicalize --bind -o ${MADE} /proc/self/cwd/home "$home"
 )`
@@ -119,7 +120,7 @@ function viewWith(steps: readonly string[], request: ViewRequest, { user, home, 
 export function openView(request: ViewRequest, user: TaskUser = { uid: 0, gid: 0 }): View {
   // Only an id from the ranges for tasks gets a home and an account. A lower id may have an account on the machine.
   const home = user.uid >= TASK_USER_RANGE.first ? homeIn(request.deliveryRoot) : ''
-  const steps = [coverHiddenPaths(), PLACE_SECRETS, addAccount(), RUN]
+  const steps = [coverHiddenPaths(), PLACE_SECRETS, addAccount(), runAsFirstProcess()]
   return viewWith(steps, request, { user, home, options: ACCOUNT_OPTIONS })
 }
 
@@ -129,6 +130,6 @@ export function openView(request: ViewRequest, user: TaskUser = { uid: 0, gid: 0
  * @param limits - The options that limit the tmpfs with the home and the temporary directories.
  */
 export function ephemeralOpenView(request: ViewRequest, user: TaskUser, home: string, limits: string): View {
-  const steps = [coverHiddenPaths(), addEphemeralAccount(), PLACE_SECRETS, RUN]
+  const steps = [coverHiddenPaths(), addEphemeralAccount(), PLACE_SECRETS, runAsFirstProcess()]
   return viewWith(steps, request, { user, home, options: `${ACCOUNT_OPTIONS},${limits}` })
 }
