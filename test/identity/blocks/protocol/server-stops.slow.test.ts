@@ -116,7 +116,7 @@ it('http-terminator stops a server with idle workers and a WebSocket, long befor
   const openPolls = (): ServerResponse[] =>
     (emit.mock.calls as unknown[][])
       .map(([, , response]) => response)
-      .filter((response) => response instanceof ServerResponse)
+      .filter((response): response is ServerResponse => response instanceof ServerResponse)
       .filter(({ req, writableEnded }) => req.url === `${V1}secrets` && req.complete && !writableEnded)
   const heartbeats = vi.spyOn(ServerResponse.prototype, 'writeProcessing')
   onTestFinished(() => heartbeats.mockRestore())

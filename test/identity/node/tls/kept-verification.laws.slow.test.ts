@@ -195,6 +195,15 @@ describe('a connection that peerOf has verified', () => {
     expect([fingerprintWith({ digest }), fingerprintWith({})]).toEqual(['0'.repeat(64), ourFingerprint])
   })
 
+  it('is verified again if its path has an intermediate, and the host adds a root to the same list', async () => {
+    const [socket, roots] = [await connectAs(CLIENTS['a cross-signed root']), [ROOTS.old]]
+    peerOf(socket, trustIn(roots))
+    const verify = watchSignatureChecks()
+    roots.push(ROOTS.next)
+    peerOf(socket, trustIn(roots))
+    expect(verify.mock.lastCall?.[0]).toBe(ROOTS.next)
+  })
+
   it('is verified again for other roots if its path has an intermediate', async () => {
     const socket = await connectAs(CLIENTS['a cross-signed root'])
     peerOf(socket, trustIn([ROOTS.old]))
