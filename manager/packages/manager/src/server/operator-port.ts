@@ -71,8 +71,10 @@ function inTurn(socket: Socket, response: ServerResponse, start: () => void): vo
 /** The idle time after which TCP sends a keep-alive probe, as on the port for nodes. */
 const KEEP_ALIVE_MS = 30_000
 
-/** Node's `closeAllConnections` misses a connection in its handshake, which could then send requests after the stop. */
-function cutHandshakesAtHardStop(server: Server): void {
+/** Limits the connections, and lets `closeAllConnections` cut all of them. */
+function manageConnections(server: Server, identify: OperatorPortOptions['identify']): void {
+  shareConnections(server, { ...CONNECTION_LIMITS, nameOf: identify })
+  // Node's own method misses a connection in its handshake, which could then send requests after the stop.
   const sockets = new Set<Socket>()
   server.on('connection', (socket: Socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
   const closeHttpConnections = server.closeAllConnections.bind(server)
@@ -103,8 +105,7 @@ export function createOperatorPort(
     keepAlive: true,
     keepAliveInitialDelay: KEEP_ALIVE_MS,
   })
-  shareConnections(server, { ...CONNECTION_LIMITS, nameOf: identify })
-  cutHandshakesAtHardStop(server)
+  manageConnections(server, identify)
   const firstCalls = new WeakMap<Socket, NodeJS.Timeout>()
   const refused = new WeakSet<Socket>()
   const anonymous = new WeakSet<Socket>()
