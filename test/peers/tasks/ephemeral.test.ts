@@ -124,6 +124,15 @@ describe('ephemeral programs', requires('mount', 'user namespaces'), () => {
       expect(JSON.parse(printed)).toEqual({ outputs: COPIED, warnings: [] })
     })
 
+    it.each(USERS)('each get their own limit on processes from prlimit %s', async (_title, rights) => {
+      const startProcesses = (count: number): Job =>
+        ephemeral(
+          `prlimit --nproc=10 sh -c 'for each in $(seq ${count}); do sleep 600 & done' 2>/dev/null && echo started`,
+        )
+      const { outputs } = await runJobs({ rights }, { few: startProcesses(4), many: startProcesses(20) })
+      expect(outputs).toEqual({ few: 'started', many: '' })
+    })
+
     it('read no copy of a private list of groups', async () => {
       const setup = 'install -m 600 /etc/group /mnt/group && mount --bind /mnt/group /etc/group'
       const script = 'cat /etc/group >/dev/null 2>&1 || echo private'
