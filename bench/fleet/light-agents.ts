@@ -24,6 +24,8 @@ export interface Plan {
 export interface Traffic {
   readonly connections: number
   readonly bytes: number
+  /** Requests that have failed. Each costs a new connection, and shows that this machine is too busy to measure. */
+  readonly failures: number
 }
 
 interface Settings {
@@ -50,6 +52,8 @@ async function loadAgentModules(folder: string): Promise<AgentModules> {
 
 const sockets: Socket[] = []
 subscribe('net.client.socket', (message) => sockets.push((message as { readonly socket: Socket }).socket))
+let failures = 0
+subscribe('http.client.request.error', () => (failures += 1))
 
 const [{ folder, origin, tokens }] = (await once(process, 'message')) as [Plan]
 const { readSettings, openMachineIdentity, sendHeartbeats, receiveSecrets } = await loadAgentModules(folder)
@@ -72,6 +76,6 @@ process.on('disconnect', () => process.exit())
 await callEach(0, tokens.length, JOINS_AT_ONCE, startAgent)
 process.on('message', () => {
   const bytes = sockets.reduce((sum, socket) => sum + socket.bytesRead + socket.bytesWritten, 0)
-  process.send!({ connections: sockets.length, bytes } satisfies Traffic)
+  process.send!({ connections: sockets.length, bytes, failures } satisfies Traffic)
 })
 process.send!('joined')

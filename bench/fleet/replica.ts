@@ -133,6 +133,7 @@ export const replica: Area = async function* (effort) {
   yield valueRow(`memory with ${MACHINES} machines`, 'the replica', memoryMiB, 'MiB')
   yield valueRow('ten seconds of an idle machine', 'new connections', perHeartbeat('connections'), 'connections', 0.01)
   yield valueRow('ten seconds of an idle machine', 'traffic', perHeartbeat('bytes'), 'B')
+  yield valueRow(`the whole time with ${MACHINES} machines`, 'failures', after.failures - before.failures, 'requests')
 
   const loadPages = async (): Promise<void> => await callEach(0, PAGE_LOADS, 1, server.readTotals)
   yield* workRows('the main page, with the heartbeats meanwhile', await workDuring(readWork, PAGE_LOADS, loadPages))
