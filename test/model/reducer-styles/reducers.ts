@@ -39,7 +39,8 @@ interface Toolkit {
 }
 
 // The declarations of Redux Toolkit do not compile with `exactOptionalPropertyTypes`.
-const { createSlice } = createRequire(import.meta.url)('@reduxjs/toolkit') as Toolkit
+const require = createRequire(import.meta.url)
+const { createSlice } = require('@reduxjs/toolkit') as Toolkit
 const slice = createSlice({
   name: 'forum',
   initialState: emptyForum,
