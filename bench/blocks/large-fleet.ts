@@ -40,7 +40,7 @@ async function connectWorker(ca: OpenCa, port: number): Promise<Disposable> {
     const socket = connect({ host: '127.0.0.1', port, servername: 'swarm-manager', secureContext })
     sockets.push(socket)
     socket.write('GET / HTTP/1.1\r\nhost: server\r\n\r\n')
-    const [response] = (await once(socket, 'data')) as [Buffer]
+    const [response] = (await Promise.race([once(socket, 'data'), once(socket, 'close')])) as [unknown]
     if (!String(response).startsWith('HTTP/1.1 200')) throw new Error('the server has refused a worker')
   }
   await inBatches(CONNECTIONS, openConnection, 50)
@@ -81,6 +81,8 @@ async function* rotation(): AsyncGenerator<Row, void, void> {
     })
     yield rowOf('start', start.longest)
   }
+  // The server's own renewal ends its idle connections, so it must not fall among the new ones.
+  await identity.renewNow()
   using _newConnections = await connectWorker(ca, port)
   const end = await stallOf(async () => {
     await ca.evict(absentNodeId)
