@@ -45,6 +45,7 @@ const PACKAGES = {
   setpriv: 'util-linux',
   'softhsm2-util': 'softhsm2',
   ssh: 'openssh-client',
+  'ssh-keygen': 'openssh-client',
   sshd: 'openssh-server',
   strace: 'strace',
   systemctl: 'systemd',

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { blocks } from '../../docs/blocks.ts'
 import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
-import { describePeer, needs } from '../support/needs.ts'
+import { describePeer, needs, program } from '../support/needs.ts'
 import { asUser, type Job, runJobs, runMachine } from '../support/task-machine.ts'
 import { lacksOldUtilLinux, READ_SECRET, WITH_OLD_UTIL_LINUX, withBusybox } from '../support/task-setups.ts'
 import { readPage } from '../support/user-project.ts'
@@ -53,10 +53,10 @@ const CHROMIUM = `chromium --headless --disable-gpu --dump-dom 'data:text/html,<
   grep -o 42 || cat errors`
 
 describe('ephemeral programs', requires('mount', 'user namespaces'), () => {
-  describePeer('with real tools', needs('ip', 'git', 'ssh', 'dropbear', 'gcc', 'pip3', 'python3'), () => {
+  describePeer('with real tools', needs('ip', 'git', 'ssh', 'ssh-keygen', 'dropbear', 'gcc', 'pip3', 'python3'), () => {
     it.each(USERS)('run git over ssh, npm, pip, a compiler and multiprocessing %s', async (_title, rights) => {
       const keyFile = join(tempDir(), 'key')
-      execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', keyFile])
+      execFileSync(program('ssh-keygen'), ['-q', '-t', 'ed25519', '-N', '', '-f', keyFile])
       const setup = withGitServer(readFileSync(`${keyFile}.pub`, 'utf8').trim())
       const env = { PATH: '/usr/src/bin:/usr/bin' }
       const { outputs, warnings } = await runJobs(
