@@ -1,7 +1,7 @@
 # Installs what the tests need. What cannot be had is said, and the tests that need it are skipped and listed.
 # shellcheck shell=bash disable=SC2154
 
-PEERS=(openssh-client openssh-server dropbear-bin python3 python3-cryptography redis-server libsqlite3-dev libpq-dev age busybox-static curl chromium libnss3-tools gnutls-bin git-lfs docker.io golang-cfssl softhsm2 etcd-server etcd-client openssl iproute2 util-linux strace systemd swtpm tpm2-tools notary docker-registry postgresql libnss-wrapper mariadb-server-core mariadb-client-core pgbouncer nginx-light caddy haproxy jq inotify-tools faketime tinyproxy-bin mosquitto nats-server python3-pip python3-venv wine wine64 zsh)
+PEERS=(openssh-client openssh-server dropbear-bin python3 python3-cryptography redis-server libsqlite3-dev libpq-dev age busybox-static curl chromium libnss3-tools gnutls-bin gcc libc6-dev git-lfs docker.io golang-cfssl softhsm2 etcd-server etcd-client openssl iproute2 util-linux strace systemd swtpm tpm2-tools notary docker-registry postgresql libnss-wrapper mariadb-server-core mariadb-client-core pgbouncer nginx-light caddy haproxy jq inotify-tools faketime tinyproxy-bin mosquitto nats-server python3-pip python3-venv wine wine64 zsh)
 # Those that Debian has not, from conda-forge.
 CONDA_PEERS=(vault=2.0.1 cosign=3.0.4 kubernetes-server=1.34.3 kubernetes-client=1.34.3 traefik=3.7.1 mongodb=8.3.7 valkey-server=9.1.0)
 
