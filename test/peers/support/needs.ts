@@ -31,6 +31,8 @@ const PACKAGES = {
   keytool: 'openjdk-17-jre-headless',
   mariadb: 'mariadb-client-core',
   mariadbd: 'mariadb-server-core',
+  mosquitto: 'mosquitto',
+  'nats-server': 'nats-server',
   nginx: 'nginx',
   notary: 'notary',
   'notary-server': 'notary',
