@@ -7,8 +7,14 @@ import { decodeState, type EncodedState, tryEncodeState } from './state-text.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
+/** One `initial` of the host, and the keys whose values are objects. */
+interface ResetTarget {
+  readonly initial: Fields
+  readonly objectKeys: readonly string[]
+}
+
 /** Whether a state is `initial`, or has only objects of it, as `{ ...initial }` and `Object.assign(state, initial)`. */
-function isResetTo(initial: Fields, objectKeys: readonly string[], state: Fields): boolean {
+function isResetTo({ initial, objectKeys }: ResetTarget, state: Fields): boolean {
   if (state === initial) return true
   // This comes first, because a state may have very many keys.
   const sharesObject = objectKeys.some((key) => state[key] === initial[key])
@@ -25,8 +31,8 @@ function objectKeysOf(object: object): readonly string[] {
 export class ResetGuard {
   readonly #initials: readonly Fields[]
   readonly #initialText: string
-  /** For each `initial` whose resets are copied, the keys of its objects. */
-  readonly #objectKeys = new Map<Fields, readonly string[]>()
+  /** A reset to one of these is copied. */
+  readonly #targets: ResetTarget[] = []
 
   /**
    * @param initials - Each object that the host's functions can reach as `initial`. A journal copies its options, so
@@ -38,14 +44,14 @@ export class ResetGuard {
     this.#initialText = encoded.text
     // A decider may spread `initial` into each result, and a large table in it would then be copied for each event.
     if (encoded.text.length > MAX_SMALL_STATE_BYTES) return
-    for (const initial of this.#initials) this.#objectKeys.set(initial, objectKeysOf(initial))
+    for (const initial of this.#initials) this.#targets.push({ initial, objectKeys: objectKeysOf(initial) })
   }
 
   /** Returns a copy of a state that was reset to `initial`, and any other state as it is. */
   copyIfReset(state: unknown): unknown {
     if (!isObject(state)) return state
-    for (const [initial, objectKeys] of this.#objectKeys) {
-      if (!isResetTo(initial, objectKeys, state as Fields)) continue
+    for (const target of this.#targets) {
+      if (!isResetTo(target, state as Fields)) continue
       // Only a copy of the whole state keeps the references between its objects.
       const text = tryEncodeState(state)
       return text === null ? state : decodeState(text)
