@@ -4,7 +4,7 @@ import { ServerResponse } from 'node:http'
 import type { Server } from 'node:https'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { duplexPair } from 'node:stream'
+import { type Duplex, duplexPair } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import type { OpenIdentity } from '@leastwise/identity/node'
@@ -33,7 +33,7 @@ async function arrive(server: Server): Promise<Socket> {
   return socket.on('error', ignore)
 }
 
-function shakeHands(socket: Socket, member: OpenIdentity): Socket {
+function shakeHands(socket: Duplex, member: OpenIdentity): Socket {
   const { cert, key } = member.serverOptions()
   return connectTls({ socket, cert, key, rejectUnauthorized: false }).on('error', ignore)
 }
@@ -85,6 +85,34 @@ it('closeAllConnections cuts an accepted stream that is in its handshake', async
   server.accept(stream)
   server.closeAllConnections()
   await vi.waitFor(() => expect(stream.destroyed).toBe(true), { timeout: 5000 })
+})
+
+describe.for([
+  ['without addresses', {}],
+  ['with addresses that TLS does not see', { remoteAddress: '192.0.2.7', remotePort: 4711 }],
+] as const)('closeAllConnections on a stream that the host has emitted, %s', ([, addresses]) => {
+  async function emitStream() {
+    const { me, server } = await openServer()
+    const [clientSide, serverSide] = duplexPair()
+    onTestFinished(() => void serverSide.destroy())
+    server.emit('connection', Object.assign(serverSide, addresses))
+    return { me, server, clientSide, serverSide }
+  }
+
+  it('cuts it in its handshake', async () => {
+    const { server, serverSide } = await emitStream()
+    server.closeAllConnections()
+    expect(serverSide.destroyed).toBe(true)
+  })
+
+  it('leaves it to the host after an upgrade', async () => {
+    const { me, server, clientSide, serverSide } = await emitStream()
+    server.on('upgrade', (_request, socket) => socket.on('error', ignore))
+    shakeHands(clientSide, me).write(UPGRADE)
+    await once(server, 'upgrade')
+    server.closeAllConnections()
+    expect(serverSide.destroyed).toBe(false)
+  })
 })
 
 it.for([
