@@ -84,6 +84,14 @@ it('an untrusted certificate gets only a refusal, whichever id it has, and no ev
   expect(await send(`${url}/orders`, member.clientOptions())).toEqual([200, 'host'])
 })
 
+it('a node of another cluster is not called evicted, although it has the id of an evicted node', async () => {
+  const { ca, url } = await openServer()
+  const evictedId = newGrant().nodeId
+  await ca.evict(evictedId)
+  const client = await untrustedClient('z'.repeat(25), evictedId, ca.trustBundle)
+  expect(await send(`${url}/orders`, client)).toEqual([403, '{"code":"PEER_UNTRUSTED"}'])
+})
+
 it("a worker's own server calls such a certificate untrusted, because it has no CA to ask", async () => {
   const { ca, join } = await openServer()
   const evictedId = newGrant().nodeId
