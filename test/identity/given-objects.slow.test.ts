@@ -1,9 +1,11 @@
 import { readFileSync } from 'node:fs'
+import type { DetailedPeerCertificate } from 'node:tls'
 import { createNodeKey, memoryStore, openCa, systemPorts } from '@leastwise/identity/node'
 import * as identity from '@leastwise/identity/parts'
 import { toPkcs10 } from '@leastwise/identity/x509'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
+import { presentedChain } from '../../packages/identity/src/node/tls/peer-of.ts'
 import { callsWithObjects } from './support/object-parameters.ts'
 
 type Call<Given> = (given: Given) => unknown
@@ -206,6 +208,22 @@ const trustWith = (given: identity.Certificate) => ({ ...trust, roots: [given] }
 const domainsWith = (given: identity.Certificate) => ({ ...ports, domains: { rootsOf: () => [given] } })
 const trustDomain = identity.parseTrustDomain('shop.example')
 const spiffeBundle = (given: identity.Certificate) => ({ sequence: 1n, refreshHintMs: null, roots: [given] })
+const federationWith = (given: identity.Certificate): identity.Federation =>
+  new Map([[trustDomain, { bundle: spiffeBundle(given), updatedAt: now }]])
+
+/** Returns the body of the request, which names the key of the issuer. */
+async function revokeUnder(given: identity.Certificate): Promise<string> {
+  let sentBody = ''
+  const post: identity.HttpPost['post'] = async ({ body }) => {
+    sentBody = Buffer.from(body).toString()
+    return { status: 200, body: Buffer.from('{"success":true,"result":{}}') }
+  }
+  const urls = [identity.parseCfsslUrl('https://ca.example/api/v1/cfssl/sign')]
+  const authority = identity.openExternalAuthority({ ...trustWith(given), urls, http: { post } })
+  await authority.revoke({ serial: leaf.serial, reason: 'superseded' }, asking)
+  return sentBody
+}
+
 const listHead = {
   clusterId,
   sequence: 1,
@@ -228,6 +246,10 @@ const OWN_CERTIFICATE_CALLS: typeof CERTIFICATE_CALLS = {
       const domains = identity.federatedRoots({ trustDomain, roots: [given] }, new Map())
       return identity.verifySvidSync([leaf], { ...ports, domains })
     },
+  ],
+  'knownIssuers of peerOf': [
+    intermediate,
+    (given) => presentedChain({ raw: Buffer.from(lower.der) } as DetailedPeerCertificate, () => [given]),
   ],
   verifyOperator: [root, (given) => identity.verifyOperator([operator], trustWith(given))],
   observePresented: [root, (given) => identity.observePresented([leaf], trustWith(given))],
@@ -255,6 +277,8 @@ const OWN_CERTIFICATE_CALLS: typeof CERTIFICATE_CALLS = {
     root,
     (given) => externalCa(crossSigned, given).crossSign(nextRoot, nextSigner, asking),
   ],
+  'ExternalAuthority.revoke': [root, revokeUnder],
+  federationEvents: [root, (given) => identity.federationEvents(federationWith(given))],
   issueIntermediate: [manager, (given) => identity.issueIntermediate(ca, csr, { manager: given }, ports)],
   managerOfIntermediate: [intermediate, identity.managerOfIntermediate],
   rootIdOf: [root, identity.rootIdOf],

@@ -89,6 +89,13 @@ async function startCa() {
   return { clients, url: `https://127.0.0.1:${await listen(server)}/api/v1/cfssl/sign` }
 }
 
+it('connectExternalCa verifies the server by a root that is a copy without its fields', async () => {
+  const { url, clients } = await startCa()
+  const authority = node.connectExternalCa({ urls: [url], client: worker.tls }, structuredClone(root))
+  await expect(authority.issue(worker.csr, worker.grant, { now, signal })).rejects.toThrowCode('EXTERNAL_CA_REFUSED')
+  expect(clients).toEqual([worker.leaf.pem])
+})
+
 describe.each(['connectExternalCa', 'openCa'])('the client certificate of %s', async (call) => {
   const renewed = await identity.issueCertificate(ca, manager.csr, worker.grant, ports)
   const next = { privateKey: manager.tls.privateKey, certificateChain: renewed.pem }

@@ -55,6 +55,18 @@ it('a certificate that the log lacks proves no node without a link from the reco
   expect(await proveWith(await addKeyLink(new Uint8Array(), link))).toMatchObject({ isLinked: true })
 })
 
+it('a linked certificate may be a copy that has lost its fields, and still needs its link', async () => {
+  const scene = await recoveryScene()
+  const { nodeId, signer: former } = await scene.join()
+  const newer = await scene.cluster.issue({ nodeId })
+  const certificate = structuredClone(newer.certificate)
+  const proveWith = async (keyLinks: Uint8Array) =>
+    await scene.prove(await scene.request(heldOf(newer), { linked: { certificate, keyLinks } }), scene.cluster.now)
+  const link = { clusterId: scene.cluster.clusterId, nodeId, former, nextKey: newer.certificate.publicKey }
+  await expect(proveWith(new Uint8Array())).rejects.toThrowCode('RECOVERY_KEY_SUPERSEDED')
+  expect(await proveWith(await addKeyLink(new Uint8Array(), link))).toMatchObject({ isLinked: true })
+})
+
 it('a fresh challenge of another manager is refused', () => {
   const create = () => createRecoveryChallenges({ random: systemRandom, digest: systemDigest })
   expect(() => create().check(create().create(0), 0)).toThrowCode('RECOVERY_CHALLENGE_EXPIRED')
