@@ -84,6 +84,24 @@ async function startRelay(choosePort: () => number): Promise<{ readonly host: st
   return { host: await listenForTest(relay), cut }
 }
 
+/** Imitates a NAT. After `forget`, it answers the next bytes of each older connection with a reset. */
+async function startNat(port: number) {
+  const known = new Set<Socket>()
+  let resetCount = 0
+  const nat = createTcpServer((near) => {
+    const far = connect(port, '127.0.0.1').on('error', () => near.destroy())
+    known.add(near)
+    near.on('close', () => far.destroy())
+    near.on('data', (chunk: Buffer) => {
+      if (known.has(near)) return void far.write(chunk)
+      resetCount += 1
+      near.resetAndDestroy()
+    })
+    far.pipe(near)
+  })
+  return { host: await listenForTest(nat), forget: () => known.clear(), resetCount: () => resetCount }
+}
+
 const lacks = needs('root', 'curl', 'initdb', 'pgbouncer', 'nginx', 'tinyproxy', 'openssl', 'setpriv') ?? lacksPackage()
 
 describePeer('the connections of the agent of examples/fleet', lacks, () => {
@@ -122,6 +140,18 @@ describePeer('the connections of the agent of examples/fleet', lacks, () => {
     const connectionsBefore = recorder.sent().length
     await nextHeartbeat(database)
     expect(recorder.sent()).toHaveLength(connectionsBefore)
+  })
+
+  it('loses no heartbeat when a NAT has forgotten its connection', LIMIT, async () => {
+    const { database, port, command } = await startWithMachine()
+    const nat = await startNat(port)
+    const agent = startAgent(folder, `http://${nat.host}`, command)
+    await agent.waitFor(HAS_READ)
+    await nextHeartbeat(database)
+    nat.forget()
+    await nextHeartbeat(database)
+    expect(nat.resetCount()).toBeGreaterThan(0)
+    expect(agent.output()).not.toContain('a heartbeat has failed')
   })
 
   it('costs one query for a heartbeat while it has its task', LIMIT, async () => {
