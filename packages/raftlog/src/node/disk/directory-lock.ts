@@ -142,11 +142,12 @@ async function releaseLock({ description, closeSocket }: Contender, path: string
   await closeSocket?.()
 }
 
-/** Leaves no file of a failed attempt behind. `result` is undefined if the attempt has failed before it had one. */
+/** Cleans up after a failed attempt. `result` is undefined if the attempt has failed before it had one. */
 async function undoAttempt(contender: Contender, path: string, result: LockResult | undefined): Promise<void> {
   await unlink(contender.ownPath).catch(() => undefined)
   // An inherited lock is passed on, because the writes of its former holder may still not have reached the disk.
-  const mode = result === 'inherited' ? 'in-doubt' : 'in-order'
+  // An attempt without a result may have inherited the lock too, just before it failed.
+  const mode = result === 'taken' ? 'in-order' : 'in-doubt'
   await releaseLock(contender, path, mode).catch(() => undefined)
 }
 
