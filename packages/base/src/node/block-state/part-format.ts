@@ -19,7 +19,10 @@ import type { StoredRecord } from '../stores/store.ts'
 // Beyond it: more goes in parts; in other blocks only if the store refuses it, or above 128 MiB.
 // Listed under "Formats".
 export const PART_BYTES: number = 256 * 1024
-/** Each read fetches the last known part again. So a record above this size ends with an empty part. */
+/**
+ * Each read fetches the last known part again, so that part should be small. A record above this size therefore gets
+ * an empty part as its last one.
+ */
 const MAX_LAST_PART_BYTES = 32 * 1024
 const HEADER_LINE = /^(\d{1,15}) ([0-9a-f]{16}) (\d{1,6}) (\d{1,6})\n/
 const MAX_HEADER_BYTES = 48

@@ -1,6 +1,14 @@
 // Makes a host's store take records of any size. A large record is split into parts, which are appended one after the
 // other. The caller sees only whole records. `part-format.ts` defines the parts, and `part-reader.ts` joins them again.
 //
+// So there are two kinds of indexes. The caller's record index counts whole records, and the store index counts parts:
+//
+//   store index    0  1  2  3  4
+//   record index   0  1  1  1  2
+//
+// An attempt is one try of one process to store all parts of a record. `log` is this process's memory of the store: the
+// whole records that it has joined, and the attempts that are still unfinished.
+//
 // Two processes may append parts for the same record at the same time. The one that stores its last part first has won.
 // The other one gives up, and its `append` returns false, as that of any store does when the index is taken.
 
@@ -57,11 +65,11 @@ function isAnotherWriterActive({ attempts }: PartLog, writerId: string): boolean
 }
 
 /**
- * Whether the store has changed or cut a part that this process has sent.
+ * Whether a part that was read back differs from the part that this process has sent. A faulty driver or a short column
+ * can cause that. It must be noticed before a trim deletes the older records, which are then the only intact state.
  *
- * A damaged record must be noticed before a trim deletes the older records, which are then the only intact state.
- * `verified-trim.ts` reads back the parts that the store has reported as stored. But a driver may send an append twice,
- * and report the refusal of the second one. Such a part is stored although it seems refused, so it is compared here.
+ * `verified-trim.ts` makes this check for each append that has returned true. This function covers the appends that
+ * have returned false, but are stored. That happens if a driver sends an append twice, and reports the second result.
  */
 function hasChangedPart(attempt: Attempt | undefined, sentPieces: readonly Uint8Array[]): boolean {
   return sentPieces.some((sentPiece, partNumber) => {
@@ -118,13 +126,16 @@ async function announce(log: PartLog, writerId: string): Promise<void> {
 interface PartTrim {
   /** Deletes the parts before the whole record with this index. */
   readonly trim: (recordIndex: number) => Promise<void>
-  /** Call it before the log forgets records. */
+  /** Notes where the last snapshot in `log.wholeRecords` begins. Call it before records are dropped from that list. */
   readonly rememberLastSnapshot: () => void
 }
 
 /**
- * A trim needs the store index at which a whole record begins. The log may have forgotten that record, if the trim is
- * repeated or follows the snapshot of another process. So the starts of the last snapshot and the last trim are kept.
+ * The caller of `trim` gives the record index of a snapshot, but the host's store needs the store index of its first
+ * part. `log.wholeRecords` has both, but each read drops the older records from it. So two starts are kept longer:
+ *
+ * - `lastSnapshot`, for a trim long after the snapshot, whose writer may have died before its own trim.
+ * - `lastTrim`, for the repetition of a trim that has failed.
  */
 function createPartTrim(log: PartLog): PartTrim {
   let lastSnapshot: RecordStart | undefined
@@ -137,6 +148,7 @@ function createPartTrim(log: PartLog): PartTrim {
     trim: async (recordIndex) => {
       const knownStarts = [...log.wholeRecords, lastSnapshot, lastTrim]
       const start = knownStarts.find((knownStart) => knownStart?.index === recordIndex)
+      // Without a known start, nothing is deleted. The trim after the next snapshot deletes these parts too.
       if (start === undefined) return
       lastTrim = { index: recordIndex, firstStoreIndex: start.firstStoreIndex }
       await log.store.trim(start.firstStoreIndex)
@@ -161,7 +173,8 @@ export function storeInParts(store: BlockStore, refuse: RefuseParts, mode: PartM
   const read = async (from: number): Promise<readonly StoredRecord[]> => {
     if (!hasJustRead) await readNewParts(log)
     hasJustRead = false
-    // The caller expects its last known record in the result. So an empty result tells it of the rollback.
+    // The store has lost a known part, as after the restore of a backup. `store-reader.ts` expects its last known
+    // record in each result, so it answers an empty one with `STORE_ROLLED_BACK`.
     if (log.isRolledBack) return []
     rememberLastSnapshot()
     forgetRecordsBefore(log, from)

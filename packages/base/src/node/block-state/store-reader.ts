@@ -1,6 +1,9 @@
 // Reads the records of a block from a store, and keeps the state after them. Each record is authenticated before its
-// events are applied. A store that has lost or replaced a known record may have lost an eviction, so the reader then
-// refuses all further reads.
+// events are applied. If the store has lost or replaced a known record, the reader refuses all further reads. That
+// record may have been an eviction, which removes a node from the cluster, and the node would be accepted again.
+//
+// A wrapper stands for one unlock key, and encrypts with it. A record's tag is its authentication code, which also
+// identifies that record.
 
 import { createNotifier, type Notifier } from '../../async/notifier.ts'
 import { errorCodeOf } from '../../errors/coded-errors.ts'
@@ -28,7 +31,7 @@ export interface StoreReader<State> extends Pick<BlockState<State, never>, 'curr
   /** Reads and applies the new records, and returns them. */
   readonly readToEnd: () => Promise<readonly StoredRecord[]>
   /** Makes a record that this process has stored the last one. `state` is the state after that record. */
-  readonly take: (stored: SealedRecord, state: State) => void
+  readonly applyOwnRecord: (stored: SealedRecord, state: State) => void
   /** Also accepts snapshots with this new unlock key from now on, because another process may have set it already. */
   readonly offerKey: (wrapper: KeyWrapper) => void
   /** Whether the last read has failed, for any reason. */
@@ -204,7 +207,7 @@ export function createStoreReader<State, Event>(
     state: () => reader.state,
     last: () => reader.lastRecord,
     readToEnd: () => readToEnd(reader),
-    take: (stored, state) => {
+    applyOwnRecord: (stored, state) => {
       setLastRecord(reader, stored, state)
       reader.changes.notify()
     },

@@ -31,7 +31,7 @@ export async function writeSnapshot<State, Event>(
 
   // Unless later records have arrived, this process goes on with the state that a reader of the snapshot gets.
   const isStillLast = lastPositionOf(reader) === snapshot.position
-  if (isStillLast) reader.take(snapshot, await stateOfSnapshot(rules, state, events))
+  if (isStillLast) reader.applyOwnRecord(snapshot, await stateOfSnapshot(rules, state, events))
   await trim(snapshot.index)
   // Each poll reads the last record again, so that record should be small.
   await writer.appendEmptyIf(isLargeRecord)
