@@ -26,7 +26,7 @@ export interface OutcomeRecord {
    * Why the failure may not be the task's own: a stop signal from outside, or a failed setup of each program.
    * The caller then checks whether the worker is stopping, or the machine is broken.
    */
-  readonly doubt: () => 'interrupted' | 'unstarted' | undefined
+  readonly suspectedCause: () => 'outside-signal' | 'failed-isolation' | undefined
 }
 
 /** Returns an error and all its causes. They may form a cycle. */
@@ -71,10 +71,10 @@ export function createOutcomeRecord(): OutcomeRecord {
       // After an earlier failure, the task has failed in any case.
       if (outcome === 0) isInterrupted = true
     },
-    doubt: () => {
-      if (isInterrupted) return 'interrupted'
+    suspectedCause: () => {
+      if (isInterrupted) return 'outside-signal'
       const hasEachSetupFailed = startCount > 0 && failedSetupCount === startCount
-      return hasEachSetupFailed && !hasAdopted ? 'unstarted' : undefined
+      return hasEachSetupFailed && !hasAdopted ? 'failed-isolation' : undefined
     },
     adopted: () => {
       hasAdopted = true
