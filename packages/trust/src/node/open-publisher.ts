@@ -69,9 +69,9 @@ export async function createPublisher(options: PublisherOptions): Promise<Publis
     ['targets', targets],
   ])
   // `workshop` creates the publisher, and also gives the internal step that signs and writes a publication.
-  const { publisher, publish } = workshop(copied)
+  const { publisher, submitEdits } = workshop(copied)
   // The null says that there is no earlier publication.
-  await publish(edits, null)
+  await submitEdits(edits, null)
   return publisher
 }
 

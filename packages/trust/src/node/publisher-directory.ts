@@ -1,9 +1,9 @@
 // Signs a change in an operator's directory. With all signatures, the change becomes the next publication in the folder
 // `public`. Otherwise it waits in the folder `draft`, until other operators have countersigned it.
 //
-// A publication is one version of all signed metadata. It has the format of TUF, with one file for each role. People
-// sign the root and the lists of work. The roles `snapshot` and `timestamp` are signed last, and show that the other
-// files are fresh.
+// A publication is one version of all signed metadata. It has the format of The Update Framework (TUF), with one file
+// for each role. People sign the root and the lists of work. The roles `snapshot` and `timestamp` are signed last, and
+// show that the other files are fresh.
 //
 // A change passes through these forms, which `edition.ts` computes:
 // 1. `Edits` are the new contents of some files.
@@ -11,6 +11,11 @@
 // 3. A `Publication` has all files, with a new snapshot and a new timestamp.
 //
 // Each step gets a `Desk`, which holds the present publication, the operator's keys and the time.
+//
+// The functions call each other in this order:
+//
+//   change -> submitEdits -> publishOrSaveDraft -> tryToPublish -> signWithOwnKeys
+//             countersign -> publishOrSaveDraft
 
 import { TrustError } from '../errors.ts'
 import { findWarnings } from '../publish/warnings.ts'
@@ -64,10 +69,10 @@ export interface Publishing {
   /** Runs `work` after all earlier work has ended. `change` and `countersign` call it themselves. */
   readonly inTurn: <Value>(work: () => Promise<Value>) => Promise<Value>
   /** Signs a draft with this operator's keys, and publishes it if that is enough. It never changes the folder `draft`. */
-  readonly finish: (draft: Draft, desk: Desk) => Promise<PublishingResult>
+  readonly tryToPublish: (draft: Draft, desk: Desk) => Promise<PublishingResult>
   /** Signs the edits. Publishes them, or saves them as a draft. `published` is null before the first publication. */
-  readonly publish: (edits: Edits, published: Publication | null) => Promise<WaitingDraft>
-  /** Like `publish`, with the edits that `edit` returns for the present publication. It is refused while a draft waits. */
+  readonly submitEdits: (edits: Edits, published: Publication | null) => Promise<WaitingDraft>
+  /** Submits the edits that `edit` returns for the present publication. It is refused while a draft waits. */
   readonly change: (edit: (published: Publication) => Edits | Promise<Edits>) => Promise<WaitingDraft>
   /** Adds this operator's signatures to the saved draft, and publishes it if that is enough. */
   readonly countersign: (id: string) => Promise<WaitingDraft>
@@ -97,6 +102,8 @@ function deskFor({ settings }: PublisherState, published: Publication | null): D
   return { published, keys, now: now() }
 }
 
+const isPublication = (value: Publication | DraftFacts['roles']): value is Publication => 'files' in value
+
 /** Adds all signatures for which this operator has the keys. It writes nothing. */
 async function signWithOwnKeys(draft: Draft, desk: Desk, freshMs: number | undefined): Promise<SigningResult> {
   const signedDraft = await signDraft(draft, desk)
@@ -105,10 +112,9 @@ async function signWithOwnKeys(draft: Draft, desk: Desk, freshMs: number | undef
   if (lacksSignatures) return { status: 'lacks-signatures', draft: signedDraft, facts }
 
   // `complete` adds the snapshot and the timestamp. If this operator cannot sign them, it returns those roles instead.
-  const completed = await complete(signedDraft, desk, freshMs)
-  const isPublication = 'files' in completed
-  if (isPublication) return { status: 'signed', publication: completed }
-  const roles = [...facts.roles, ...completed]
+  const publicationOrUnsignedRoles = await complete(signedDraft, desk, freshMs)
+  if (isPublication(publicationOrUnsignedRoles)) return { status: 'signed', publication: publicationOrUnsignedRoles }
+  const roles = [...facts.roles, ...publicationOrUnsignedRoles]
   return { status: 'lacks-signatures', draft: signedDraft, facts: { ...facts, roles } }
 }
 
@@ -118,7 +124,10 @@ async function saveNewKeys(state: PublisherState): Promise<void> {
   for (const save of saves) await save()
 }
 
-/** Reports the problems of a new publication. Without `onWarning`, it does so only if a role has expired. */
+/**
+ * Reports the problems of a new publication. An application with the listener `onWarning` gets all of them. Any other
+ * gets process warnings, but only once a role has expired, and none about the change itself.
+ */
 function warnOfPublication(publication: Publication, desk: Desk, { warn, onWarning }: PublisherSettings): void {
   const roles = rolesOf(publication)
   const hasListener = onWarning !== undefined
@@ -127,31 +136,34 @@ function warnOfPublication(publication: Publication, desk: Desk, { warn, onWarni
   if (hasListener) for (const warning of changeWarnings(publication, desk)) onWarning(warning)
 }
 
-async function finish(state: PublisherState, draft: Draft, desk: Desk): Promise<PublishingResult> {
+async function tryToPublish(state: PublisherState, draft: Draft, desk: Desk): Promise<PublishingResult> {
   const { publicFolder, settings } = state
   const signing = await signWithOwnKeys(draft, desk, settings.freshMs)
   if (signing.status === 'lacks-signatures') {
+    // The waiting draft names the new keys, so they must be kept.
     await saveNewKeys(state)
     return signing
   }
   const { checkBeforePublishing } = state
   await checkBeforePublishing?.()
+  // The keys are saved after the check, so that a refused change leaves none behind. They are saved before the
+  // publication, so that a crash cannot lose a key that is published.
   await saveNewKeys(state)
   await publicFolder.store(signing.publication, desk.published)
   warnOfPublication(signing.publication, desk, settings)
   return { status: 'published' }
 }
 
-/** Like {@link finish}, but saves an unfinished draft for the other operators, and removes a published one. */
-async function finishOrSaveDraft(state: PublisherState, draft: Draft, desk: Desk): Promise<WaitingDraft> {
-  const result = await finish(state, draft, desk)
+/** Like {@link tryToPublish}, but saves an unfinished draft for the other operators, and removes a published one. */
+async function publishOrSaveDraft(state: PublisherState, draft: Draft, desk: Desk): Promise<WaitingDraft> {
+  const result = await tryToPublish(state, draft, desk)
   await writeDraft(state.draftFolder, result.status === 'published' ? NO_DRAFT : result.draft)
   return waitingDraftOf(result)
 }
 
-async function publish(state: PublisherState, edits: Edits, published: Publication | null): Promise<WaitingDraft> {
+async function submitEdits(state: PublisherState, edits: Edits, published: Publication | null): Promise<WaitingDraft> {
   const desk = deskFor(state, published)
-  return await finishOrSaveDraft(state, draftOf(edits, desk), desk)
+  return await publishOrSaveDraft(state, draftOf(edits, desk), desk)
 }
 
 async function change(state: PublisherState, edit: Parameters<Publishing['change']>[0]): Promise<WaitingDraft> {
@@ -164,7 +176,7 @@ async function change(state: PublisherState, edit: Parameters<Publishing['change
   const published = await state.publicFolder.read()
   try {
     const edits = await edit(published)
-    return await publish(state, edits, published)
+    return await submitEdits(state, edits, published)
   } finally {
     // The next change must not save the new keys of a change that has failed.
     state.pendingKeySaves = []
@@ -174,10 +186,11 @@ async function change(state: PublisherState, edit: Parameters<Publishing['change
 async function countersign(state: PublisherState, id: string): Promise<WaitingDraft> {
   const published = await state.publicFolder.read()
   const draft = await readDraft(state.draftFolder)
+  // If a role of the draft was published again in the meantime, the draft would undo that newer change.
   const hasNextVersions = [...draft].every(([role, { body }]) => body.get('version') === nextVersion(role, published))
   if (draft.size === 0 || draftId(draft) !== id || !hasNextVersions)
     throw new TrustError('DRAFT_CHANGED', 'no draft with this content can be published now; look at the present one')
-  return await finishOrSaveDraft(state, draft, deskFor(state, published))
+  return await publishOrSaveDraft(state, draft, deskFor(state, published))
 }
 
 function createQueue(): Publishing['inTurn'] {
@@ -205,8 +218,8 @@ export function createPublishing(
   const inTurn = createQueue()
   return {
     inTurn,
-    finish: (draft, desk) => finish(state, draft, desk),
-    publish: (edits, published) => publish(state, edits, published),
+    tryToPublish: (draft, desk) => tryToPublish(state, draft, desk),
+    submitEdits: (edits, published) => submitEdits(state, edits, published),
     change: async (edit) => await inTurn(() => change(state, edit)),
     countersign: async (id) => await inTurn(() => countersign(state, id)),
     saveWhenSigned: (save) => {
