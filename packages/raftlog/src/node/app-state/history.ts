@@ -1,5 +1,6 @@
-// The history of an application's own state, as a journal or a manager keeps it in memory. It has a checkpoint, which
-// is the encoded state at one moment, and the events after that checkpoint.
+// The history of an application's own state, as a journal or the ready-made manager keeps it in memory. It has a
+// checkpoint, which is the encoded state at one moment, and the events after that checkpoint. In the log, an event is a
+// record of the type `host-recorded`, and a checkpoint is one of the type `host-kept`.
 //
 // A history is a linked list. Each `StateHistory` object is one position in it, and points to the position before:
 //
@@ -50,15 +51,17 @@ interface PositionFields {
 /** Whether a search stops at `position`. `next` is the following position, and is undefined at the newest one. */
 type IsStart = (position: StateHistory, next: StateHistory | undefined) => boolean
 
-/** A position in a history, and all later positions, oldest first. */
+/** The way from an earlier position to the newest one. */
 interface HistorySpan {
   readonly start: StateHistory
+  /** The positions after `start`, oldest first. Their events lead from the state at `start` to the newest state. */
   readonly steps: readonly StateHistory[]
 }
 
 /**
  * The history of one application state, up to one position in the log. It hands out only copies of its events, so the
- * application cannot change them. It never runs the application's code, so a manager without that code loses no data.
+ * application cannot change them. It never applies an event, so a process that lacks the application's code can still
+ * keep the history, and write it to a snapshot.
  */
 export class StateHistory {
   static readonly EMPTY: StateHistory = /* @__PURE__ */ new StateHistory({
@@ -71,7 +74,10 @@ export class StateHistory {
 
   /** The version of the application's decider that has written the last record. */
   readonly version: number
-  /** The number of records that this process has seen, up to this position. */
+  /**
+   * The number of records that were added to the empty history to reach this position. A loaded checkpoint counts as
+   * one record, and `fold` does not change the number.
+   */
   readonly length: number
   /** The event that has led to this position, encoded as plain data. It is empty if no event has. */
   readonly #eventText: string
@@ -142,7 +148,8 @@ export class StateHistory {
     const allEventsText = isComparable ? `${this.#allEventsText}\n${version} ${eventText}` : null
     const source: Source = { kind: 'event', bytes, before: this }
     const next = new StateHistory({ source, version, length, eventText, allEventsText })
-    // The empty history caches nothing, because all logs of a process share that object.
+    // All logs of a process share the empty history. With a cache, they would share later positions too, and a `fold`
+    // in one log would change another. So the empty history caches nothing.
     if (this !== StateHistory.EMPTY) this.#cachedNext = new WeakRef(next)
     return next
   }
@@ -167,7 +174,7 @@ export class StateHistory {
     this.#source = checkpointSource(checkpoint)
   }
 
-  /** Searches backwards to the first position that `isStart` accepts, or else to the oldest one. */
+  /** Returns the way to this position from the newest one that `isStart` accepts, or else from the oldest one. */
   since(isStart: IsStart): HistorySpan {
     return searchBackwards(this, isStart)
   }

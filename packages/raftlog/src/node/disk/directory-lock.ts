@@ -3,6 +3,9 @@
 //
 // A process first writes its description into a file of its own, and then links that file under the name `LOCK`. A link
 // fails if the name exists, so only one process succeeds. And no reader ever sees half of a description.
+//
+// While it lives, the holder listens on a socket beside the lock. A process that takes over from a dead holder
+// "inherits" the lock: it learns that the last writes may not have reached the disk, and must make them durable.
 
 import { randomBytes } from 'node:crypto'
 import { link, rename, truncate, unlink, writeFile } from 'node:fs/promises'
@@ -12,6 +15,8 @@ import { RaftLogError } from '../../errors.ts'
 import { listenIn } from './holder-socket.ts'
 import { describeThisProcess, type Holder, isAlive, isOfThisBoot, readHolder } from './lock-holder.ts'
 import { isPresent } from './system-error.ts'
+
+// `npm run generate` copies the next comment into the description of the log format.
 
 // The manual's table "lock of a directory":
 // - lock: `LOCK` names the process that has the directory. `LOCK.….sock` answers while that process lives, also in
@@ -77,13 +82,15 @@ async function linkIfFree(ownPath: string, path: string): Promise<boolean> {
     await link(ownPath, path)
     return true
   } catch (error) {
-    if (isPresent(error)) return false
+    const isNameTaken = isPresent(error)
+    if (isNameTaken) return false
     throw error
   }
 }
 
 /** Replaces `path` with a link to `ownPath` atomically, so that the name is never free for another process. */
 async function replaceByLink(ownPath: string, path: string): Promise<void> {
+  // A rename removes its source, and `ownPath` is still needed. So a second link is renamed.
   const secondLink = `${ownPath}.again`
   await link(ownPath, secondLink)
   await rename(secondLink, path)

@@ -28,6 +28,7 @@ const EMPTY_RECORD: IdentityRecord = {
   formerRoots: [],
   keyLinks: new Uint8Array(),
 }
+/** The byte `{`, with which the JSON of a record begins. */
 const OPENING_BRACE = 0x7b
 
 const currentWrapperOf = (block: Block): KeyWrapper => block.wrapper() ?? clearWrapper

@@ -59,7 +59,7 @@ function evictionFileIn(stored: StoredIdentity, clusterId: ClusterId): EvictionF
     save: async (list) => {
       if (savedList !== null && isNearlySameList(list, savedList)) return
       await stored.commit((fields) => {
-        // Another process may have stored a newer list.
+        // Another process may have stored a newer list. The commit then has no events.
         const storedList = listIn(fields)
         if (storedList !== null && isOlderList(list, storedList)) return []
         return [{ evictions: toBase64(encodeEvictionView(list, clusterId, systemDigest)) }]
@@ -104,6 +104,7 @@ export async function openWorkerInStore(block: Block): Promise<IdentityFile> {
   const protectForeignKeys: BeforeUpdate = (record, nextRecord) => {
     const storedKeys = keysIn(record)
     const nextKeys = keysIn(nextRecord)
+    // A change of other fields harms no key, so any process may make it.
     if (storedKeys === nextKeys) return
     if (!knownKeys.includes(storedKeys)) throw sharedStoreError()
     // If the write fails, it may be stored or not. So both results count as known.

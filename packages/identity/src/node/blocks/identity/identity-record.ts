@@ -29,7 +29,10 @@ export interface IdentityRecord {
   readonly formerRoots: readonly string[]
   /** The signatures by which each former key has named the next. They prove the node to a restored CA. */
   readonly keyLinks: Uint8Array
-  /** The certificate for the machine's host names. Only null removes it: a store keeps a field that is left out. */
+  /**
+   * The certificate for the machine's host names. To remove it, set it to null. Undefined is not written, and a store
+   * then keeps the earlier value.
+   */
   readonly host?: HostPair | null | undefined
 }
 
