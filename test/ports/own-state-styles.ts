@@ -65,6 +65,21 @@ export function ownStateStylesContract(name: string, create: () => OpenState | P
       expect([decider.initial, warnings()]).toEqual([emptyShop(), []])
     })
 
+    it('runs a getter of initial once, and copies a reset to its result', async () => {
+      const initial = emptyShop()
+      let reads = 0
+      const decider = {
+        evolve: deciderWith(() => initial).evolve,
+        get initial() {
+          reads += 1
+          return initial
+        },
+      }
+      const open = await create()
+      expect(await run(open, decider, [SIZES[1][1], 'clear', 'a row', 'clear'])).toEqual(emptyShop())
+      expect([initial, reads]).toEqual([emptyShop(), 1])
+    })
+
     it('keeps the references between the objects of a reset state', async () => {
       const stage = { name: 'canary' }
       const initial = { stages: [stage], current: stage, index: -1 }
@@ -106,6 +121,21 @@ export function ownStateStylesContract(name: string, create: () => OpenState | P
       expect(warnings()).toEqual([expect.stringContaining('evolve has returned a frozen state')])
       await own.add(SIZES[1][1])
       await expect(own.add('visit')).rejects.toThrow(TypeError)
+    })
+
+    it.each([
+      ['the inside of a member', false, (shop: Shop) => shop.rows.push('a row')],
+      ['a number', true, (shop: Shop) => Object.assign(shop, { visits: 1 })],
+      ['a whole member', true, (shop: Shop) => Object.assign(shop, { rows: ['a row'] })],
+    ])('after Object.freeze, a change of %s in place causes a warning: %s', async (_name, isWarned, change) => {
+      const warnings = collectWarnings()
+      function evolve(shop: Shop, event: string): Shop {
+        if (event === 'clear') return Object.freeze(emptyShop())
+        change(shop)
+        return shop
+      }
+      await run(await create(), { initial: emptyShop(), evolve }, ['clear', 'change'])
+      expect(warnings()).toEqual(isWarned ? [expect.stringContaining('evolve has returned a frozen state')] : [])
     })
 
     it('does not warn of Immer alone, also with maps, sets and events that change nothing', async () => {
@@ -151,6 +181,10 @@ export function ownStateStylesContract(name: string, create: () => OpenState | P
       ['a symbol as its key', () => ({ [Symbol('hash')]: 1 })],
       ['a non-enumerable field', () => Object.defineProperty({}, 'hash', { value: 1 })],
       ['a field of an array', () => Object.assign([1], { total: 1 })],
+      [
+        'a getter of an array',
+        () => Object.defineProperty([], 'first', { enumerable: true, get: () => expect.fail() }),
+      ],
       ['a field of a map', () => Object.assign(new Map(), { total: 1 })],
       ['a field of a date', () => Object.assign(new Date(0), { zone: 'UTC' })],
     ])('warns once of %s', async (_name, make) => {

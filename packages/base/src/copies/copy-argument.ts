@@ -160,9 +160,15 @@ export const copyData = <Value>(value: Value): Value => copyAll(value)
  */
 export const copyArgument = <Value>(value: Value, shared: readonly PropertyKey[] = []): Value => copyAll(value, shared)
 
-/** Like {@link copyArgument}, for an argument with keys. `wipe` overwrites all copied bytes, and none of the host's. */
-export function copyWithKeys<Value>(value: Value): readonly [copy: Value, wipe: () => void] {
-  const copies = new Map<object, object>()
+/**
+ * Like {@link copyArgument}, for an argument with keys. `wipe` overwrites all copied bytes, and none of the host's.
+ *
+ * @param copies - Gets the copy of each object.
+ */
+export function copyWithKeys<Value>(
+  value: Value,
+  copies: Map<object, object> = new Map<object, object>(),
+): readonly [copy: Value, wipe: () => void] {
   const wipe = (): void => {
     for (const copy of copies.values()) if (isBytes(copy)) copy.fill(0)
   }

@@ -1,5 +1,8 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { generateUnlockKey, memoryStore, openJournal, type StoreJournalOptions } from '@leastwise/raftlog/node'
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { ownStateStylesContract } from '../../../ports/own-state-styles.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
 
@@ -94,4 +97,90 @@ it('reads a getter of initial only once, and does not take it for a change', asy
   await using journal = await openJournal({ ...createPlace(), initial, evolve })
   await journal.append('a row')
   expect([journal.state, reads, warnings()]).toEqual([{ limits: { rows: 5 }, rows: ['a row'], edition: 1 }, 1, []])
+})
+
+it('runs no getter of initial for an event', async () => {
+  let reads = 0
+  const initial = {
+    rows: [] as string[],
+    get limits() {
+      reads += 1
+      return { rows: 5 }
+    },
+  }
+  const evolve = (state: typeof initial) => ({ ...state, rows: initial.rows })
+  collectWarnings()
+  await using journal = await openJournal({ ...createPlace(), initial, evolve })
+  await journal.append('clear')
+  expect(reads).toBe(1)
+})
+
+it('copies a reset to the initial of a previous version', async () => {
+  const place = createPlace()
+  const initial = { rows: [] as string[] }
+  function evolve(state: typeof initial, row: string): typeof initial {
+    if (row === 'clear') return initial
+    state.rows.push(row)
+    return state
+  }
+  const previous = { initial, evolve }
+  const old = await openJournal({ ...place, ...previous })
+  for (const row of ['clear', 'a row', 'clear']) await old.append(row)
+  await old.close()
+  await using journal = await openJournal({ ...place, version: 2, previous, initial: { rows: [] as string[] }, evolve })
+  expect([journal.state, initial]).toEqual([{ rows: [] }, { rows: [] }])
+})
+
+it('stops checking an initial that the host has filled as a cache', async () => {
+  let checks = 0
+  const initial: Record<string, object> = {}
+  await using journal = await openJournal({ ...createPlace(), initial, evolve: () => ({}) })
+  const ownKeys = (entry: object) => {
+    checks += 1
+    return Reflect.ownKeys(entry)
+  }
+  initial['page'] = new Proxy({ text: 'x'.repeat(500_000) }, { ownKeys })
+  await journal.append('first')
+  checks = 0
+  await journal.append('second')
+  expect(checks).toBe(0)
+})
+
+describe('a test of an update', () => {
+  const ADDED_FIELD = [expect.stringContaining('initial has a new field')]
+
+  async function appendOnce(place: object, decider: object): Promise<void> {
+    const evolve = (): object => ({ count: 1 })
+    const options: object = { ...place, initial: { count: 0, draft: '' }, evolve, ...decider }
+    await using journal = await openJournal(options as StoreJournalOptions<object, string>)
+    await journal.append('counted')
+    await journal.lock({ unlockKey })
+  }
+
+  it.each([
+    ['a new field', { initial: { count: 0, limit: 5 } }, ADDED_FIELD],
+    ['a new field and a new version', { initial: { count: 0, limit: 5 }, version: 2 }, []],
+    ['a new field in another journal', { initial: { count: 0, limit: 5 }, name: 'other' }, []],
+    ['a field that evolve has removed', {}, []],
+    ['a field less', { initial: { count: 0 } }, []],
+  ])('in a store warns only if it must: %s', async (_name, decider, expected) => {
+    const warnings = collectWarnings()
+    const place = createPlace()
+    await appendOnce(place, {})
+    await appendOnce(place, decider)
+    expect(warnings()).toEqual(expected)
+  })
+
+  it('in a directory warns of a new field, but not after the directory was emptied', async () => {
+    const warnings = collectWarnings('LEASTWISE_UNCHECKED')
+    const parent = mkdtempSync(join(tmpdir(), 'journal-'))
+    onTestFinished(() => rmSync(parent, { recursive: true }))
+    const place = { directory: join(parent, 'data'), unlockKey }
+    await appendOnce(place, {})
+    rmSync(place.directory, { recursive: true })
+    await appendOnce(place, { initial: { limit: 5 } })
+    expect(warnings()).toEqual([])
+    await appendOnce(place, { initial: { limit: 5, owner: null } })
+    expect(warnings()).toEqual(ADDED_FIELD)
+  })
 })

@@ -2,12 +2,15 @@
 // event changed that object in place, the next reset would bring the removed data back.
 
 import { MAX_SMALL_STATE_BYTES } from './mutation-guard.ts'
-import { isObject, objectsIn } from './state-objects.ts'
+import { isObject, objectFieldsOf, objectsIn } from './state-objects.ts'
 import { decodeState, type EncodedState, tryEncodeState } from './state-text.ts'
+
+/** No search can afford an `initial` with a longer text, so the guard does not keep it in memory. */
+const MAX_WATCHED_INITIAL_LENGTH = 100 * MAX_SMALL_STATE_BYTES
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** One `initial` of the host, and the keys whose values are objects. */
+/** The host's `initial`, and its keys whose values are objects. The key of a getter is not among them. */
 interface ResetTarget {
   readonly initial: Fields
   readonly objectKeys: readonly string[]
@@ -19,52 +22,48 @@ function isResetTo({ initial, objectKeys }: ResetTarget, state: Fields): boolean
   // This comes first, because a state may have very many keys.
   const sharesObject = objectKeys.some((key) => state[key] === initial[key])
   if (!sharesObject) return false
-  return Object.keys(state).every((key) => !isObject(state[key]) || state[key] === initial[key])
-}
-
-/** Lists the keys whose values are objects. It runs no getter. */
-function objectKeysOf(object: object): readonly string[] {
-  return Object.keys(object).filter((key) => isObject(Object.getOwnPropertyDescriptor(object, key)?.value))
+  return Object.keys(state).every(
+    (key) => !isObject(state[key]) || (objectKeys.includes(key) && state[key] === initial[key]),
+  )
 }
 
 /** Keeps the host's `initial` out of the state where it can, and otherwise notices the damage. */
 export class ResetGuard {
-  readonly #initials: readonly Fields[]
   readonly #initialText: string
-  /** A reset to one of these is copied. */
-  readonly #targets: ResetTarget[] = []
+  /** A reset to this is copied. */
+  readonly #target: ResetTarget | null = null
+  /** The host's `initial`, for as long as it is cheap to check. */
+  #watched: object | null = null
 
   /**
-   * @param initials - Each object that the host's functions can reach as `initial`. A journal copies its options, so
-   *   `this.initial` is another object than the host's variable.
-   * @param encoded - Their content when the state was opened.
+   * @param initial - The host's own object, and not a copy of it.
+   * @param encoded - Its content when the state was opened.
    */
-  constructor(initials: readonly unknown[], encoded: EncodedState) {
-    this.#initials = [...new Set(initials)].filter(isObject) as Fields[]
-    this.#initialText = encoded.text
+  constructor(initial: unknown, { text }: EncodedState) {
+    this.#initialText = text
+    if (!isObject(initial)) return
+    if (text.length <= MAX_WATCHED_INITIAL_LENGTH) this.#watched = initial
     // A decider may spread `initial` into each result, and a large table in it would then be copied for each event.
-    if (encoded.text.length > MAX_SMALL_STATE_BYTES) return
-    for (const initial of this.#initials) this.#targets.push({ initial, objectKeys: objectKeysOf(initial) })
+    if (text.length > MAX_SMALL_STATE_BYTES) return
+    this.#target = { initial: initial as Fields, objectKeys: [...objectFieldsOf(initial).keys()] }
   }
 
   /** Returns a copy of a state that was reset to `initial`, and any other state as it is. */
   copyIfReset(state: unknown): unknown {
-    if (!isObject(state)) return state
-    for (const target of this.#targets) {
-      if (!isResetTo(target, state as Fields)) continue
-      // Only a copy of the whole state keeps the references between its objects.
-      const text = tryEncodeState(state)
-      return text === null ? state : decodeState(text)
-    }
-    return state
+    const isReset = this.#target !== null && isObject(state) && isResetTo(this.#target, state as Fields)
+    if (!isReset) return state
+    // Only a copy of the whole state keeps the references between its objects.
+    const text = tryEncodeState(state)
+    return text === null ? state : decodeState(text)
   }
 
   /** Whether `initial` has changed since the opening, and shares one of these objects with the state. */
   hasChangedInitial(objectsOfState: ReadonlySet<object>): boolean {
-    return this.#initials.some((initial) => {
-      const text = tryEncodeState(initial)
-      if (text === null || text === this.#initialText) return false
-      return [...objectsIn(initial)].some((object) => objectsOfState.has(object))
-    })
+    const initial = this.#watched
+    const text = tryEncodeState(initial)
+    // The host may go on using its object, for example as a cache that grows.
+    if (text === null || text.length > MAX_WATCHED_INITIAL_LENGTH) this.#watched = null
+    if (text === null || text === this.#initialText) return false
+    return [...objectsIn(initial)].some((object) => objectsOfState.has(object))
   }
 }

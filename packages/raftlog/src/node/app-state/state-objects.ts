@@ -1,6 +1,6 @@
 // Finds the objects of which a host's state consists.
 
-import { isMap, isSet } from 'node:util/types'
+import { isDate, isMap, isSet } from 'node:util/types'
 import { isOpaqueState } from '@leastwise/base'
 
 export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
@@ -8,6 +8,16 @@ export const isObject = (value: unknown): value is object => typeof value === 'o
 function valuesOf(value: unknown): readonly unknown[] {
   if (isMap(value) || isSet(value)) return [...value.values()]
   return isObject(value) && !ArrayBuffer.isView(value) ? Object.values(value) : []
+}
+
+/** Returns the fields of an object whose values are objects. It runs no getter. */
+export function objectFieldsOf(object: object): ReadonlyMap<string, object> {
+  const fields = new Map<string, object>()
+  for (const key of Object.keys(object)) {
+    const value: unknown = Object.getOwnPropertyDescriptor(object, key)?.value
+    if (isObject(value)) fields.set(key, value)
+  }
+  return fields
 }
 
 /**
@@ -30,7 +40,10 @@ export function objectsIn(state: unknown): ReadonlySet<object> {
   add(state)
   // The loop also visits the objects that it adds.
   for (const object of objects) {
-    for (const value of valuesOf(object)) add(value)
+    // A snapshot lacks the added fields of an array or a date. They may be getters, or lead to any part of the program.
+    if (isDate(object)) continue
+    const values: readonly unknown[] = Array.isArray(object) ? object : valuesOf(object)
+    for (const value of values) add(value)
     if (isMap(object)) for (const key of object.keys()) add(key)
   }
   return objects
