@@ -2,6 +2,7 @@
 // `closed-view.ts` supplies its arguments.
 
 import { FIND_SPARE, hideSideFiles, MADE, printPasswd, runAsFirstProcess } from './isolation-script.ts'
+import { TEMPORARY_DIRECTORIES } from './view.ts'
 
 /**
  * The mount point on which a task's restricted root file system is built. Every machine has it, and the task does not
@@ -58,16 +59,18 @@ const WRITE_RESOLVER = `[ -z "$resolver" ] || [ -e /etc/resolv.conf ] ||
  * 5. `/dev` gets its usual links. `pivot_root` enters the new root and moves the former one to `old`, where it is
  *    unmounted. A shared directory may lie at or below `/old`, so only `rmdir` may remove that directory.
  * 6. The lines in `$in_proc` come last, because `umount` needs `/proc`.
+ *
+ * @param stickyDirectories - The directories of the view that get the mode 1777.
  */
-const mountClosedView = (): string => `set -eu
+const mountClosedView = (stickyDirectories: readonly string[]): string => `set -eu
 mount=$1 own=$2 in_proc=$3 cwd=$4 options=$5 hidden=$6
 ${FIND_SPARE}
 shift 6
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 "$mount" -n -t tmpfs -o "$options" view ${VIEW_ROOT}
 cd ${VIEW_ROOT}
-mkdir -p old proc/nothing dev/pts
-mkdir -p -m 1777 tmp var/tmp dev/shm
+mkdir -p -m 1777 ${stickyDirectories.map((path) => `.${path}`).join(' ')}
+mkdir -p old proc/nothing dev/pts dev/shm
 : >${EMPTY_FILE}
 find /etc '(' -type d ! -perm -005 -o ! -type d ! -type l ! -perm -004 ')' -prune -print >proc/closed 2>proc/faults || [ $? = 1 ]
 while IFS= read -r each; do
@@ -133,7 +136,7 @@ const suitSsh = (replacePasswd: string): string => `cover() {
 
 export function closedViewScript(): string {
   const addMissingAccount = `id -un || ${printPasswd('$(id -u):$(id -g)', '/')} | cover /etc/passwd`
-  return [mountClosedView(), suitSsh(addMissingAccount), runAsFirstProcess()].join('\n')
+  return [mountClosedView(['/tmp', '/var/tmp']), suitSsh(addMissingAccount), runAsFirstProcess()].join('\n')
 }
 
 /** The home of an ephemeral program in the closed view. */
@@ -147,5 +150,5 @@ export function ephemeralClosedViewScript(): string {
   const createHome = `mkdir -m 700 ${CLOSED_HOME}`
   const putAccountFirst = `name=$(id -un) || name=leastwise-task
   printf '%s\\n' "$name:x:$(id -u):$(id -g):$name:${CLOSED_HOME}:/bin/sh" | cat - /etc/passwd | cover /etc/passwd`
-  return [mountClosedView(), createHome, suitSsh(putAccountFirst), runAsFirstProcess()].join('\n')
+  return [mountClosedView(TEMPORARY_DIRECTORIES), createHome, suitSsh(putAccountFirst), runAsFirstProcess()].join('\n')
 }

@@ -60,13 +60,12 @@ const printAccountMounts = (): string => `${printPasswd('$ids', '$home')} >passw
 const MOUNT_LISTED = '"$mount" -n --no-canonicalize -a -T mounts'
 
 /**
- * Gives the user `$ids` an account and the directory `$home`. Tools copy secrets into their home, so it is a tmpfs that
- * ends with the namespace. Most programs need neither, so a failure is accepted.
+ * Gives the user `$ids` an account and the directory `$home`. Tools copy secrets into their home, so it is on a tmpfs
+ * that ends with the namespace. Most programs need neither, so a failure is accepted.
  */
 const addAccount = (): string => `[ -z "$home" ] || (
-  ${ENTER_ACCOUNT} || exit
+  ${ENTER_ACCOUNT} && mkdir -m 700 home && chown "$ids" home || exit
   {
-    echo "tmpfs /proc/self/cwd/home tmpfs mode=0700,uid=\${ids%:*},gid=\${ids#*:},nosuid,nodev,${MADE}"
     ${printAccountMounts()}
   } >mounts
   ${MOUNT_LISTED}
