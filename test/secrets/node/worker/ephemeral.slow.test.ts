@@ -15,6 +15,7 @@ import { freshRoot } from '../tmpfs-root.ts'
 
 const SECRET = '"$LEASTWISE_SECRETS_DIR/db"'
 const WAIT = 'read -r line'
+const NOBODY = 65_534
 
 /** Returns a path in a directory of the machine, which is removed at the end of the test. */
 function unusedPathIn(directory: string, suffix = ''): string {
@@ -214,6 +215,46 @@ describe('an ephemeral program at level uid', requires('root', 'tmpfs', 'setpriv
     await run(`touch '${workspace}/app'`, isBusy ? { cwd: workspace } : {})
     await other?.end()
     expect(fs.readdirSync(workspace)).toEqual(['app'])
+  })
+
+  it('keeps a workspace in /tmp beside an entry that root cannot inspect', async () => {
+    const { run } = await (await openContainer())()
+    const uid = Number(await run('id -u'))
+    const workspace = createDirectory(unusedPathIn('/tmp'), 0o700)
+    fs.chownSync(workspace, uid, uid)
+    const oddEntry = createDirectory(unusedPathIn('/tmp'), 0o700)
+    // A long name that is not UTF-8 gives this error.
+    mockFs('lstatSync', oddEntry, failWith('ENAMETOOLONG'))
+    await run('touch app', { cwd: workspace })
+    mockFs('readdirSync', '/tmp', failWith('EMFILE'))
+    await expect(run('true', { files: {} })).rejects.toThrow('EMFILE')
+    expect(fs.readdirSync(workspace)).toEqual(['app'])
+  })
+
+  it.each(['link', 'directory'])('makes root remove nothing through a %s in the place of its holder', async (kind) => {
+    const { hold, errors } = await (await openContainer())()
+    const { home, end } = await hold('true')
+    const holder = dirname(home)
+    onTestFinished(() => fs.rmSync(holder, { recursive: true, force: true }))
+    // A cleaner of `/tmp` has removed the holder, and another user takes its name.
+    fs.rmSync(holder, { recursive: true })
+    if (kind === 'link') fs.symlinkSync(tempDir(), holder)
+    else fs.chownSync(createDirectory(holder, 0o755), NOBODY, NOBODY)
+    fs.mkdirSync(home)
+    await end()
+    expect([fs.existsSync(home), errors]).toEqual([true, []])
+  })
+
+  it('has no home in a directory where other users can rename it', async () => {
+    const { run } = await (await openContainer())()
+    const withoutStickyBit = (real: () => unknown): unknown => Object.assign(real() as fs.Stats, { mode: 0o40777 })
+    mockFs('lstatSync', '/tmp', withoutStickyBit)
+    expect(await run('pwd')).toMatch(/^\/dev\/shm\/ephemeral-\w+\/home$/)
+    mockFs('mkdtempSync', '/dev/shm/ephemeral-', failWith('EROFS'))
+    await expect(run('pwd')).rejects.toMatchObject({
+      code: 'ISOLATION_UNAVAILABLE',
+      message: expect.stringContaining('(/tmp: other users can rename its entries; /dev/shm: EROFS)') as string,
+    })
   })
 
   it('leaves no directory if it fails to start', async () => {

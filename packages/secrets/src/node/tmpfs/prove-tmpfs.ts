@@ -46,7 +46,7 @@ export interface ProvenDirectory {
 const unsafe = (message: string): SecretsError => new SecretsError('MOUNT_UNSAFE', message)
 
 /** Checks that only this user and root can replace a parent directory of `path`, at any level. */
-function checkAncestors(path: string, uid: number): void {
+export function checkAncestors(path: string, uid: number): void {
   for (let ancestor = dirname(path); ; ancestor = dirname(ancestor)) {
     const stat = lstatSync(ancestor)
     if (stat.isSymbolicLink())

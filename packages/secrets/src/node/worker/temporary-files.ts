@@ -50,8 +50,16 @@ export async function emptyHolders(holders: readonly string[], user: TaskUser | 
   await runAs(user, 'sh', ['-c', REMOVE_SCRIPT, 'sh', ...holders])
 }
 
+/** Once a holder is gone, any user can put a link or a directory at its path. */
+function isOwnDirectory(path: string): boolean {
+  const stats = lstatSync(path, { throwIfNoEntry: false })
+  if (stats === undefined) return false
+  return stats.isDirectory() && stats.uid === process.geteuid?.()
+}
+
 /** Returns whether the holder is gone. */
 export function removeEmptyHolder(holder: string): boolean {
+  if (!isOwnDirectory(holder)) return true
   for (const path of [...Object.values(directoriesIn(holder)), holder]) {
     try {
       rmdirSync(path)
@@ -59,17 +67,23 @@ export function removeEmptyHolder(holder: string): boolean {
       // The directory is gone already, or has files. The result tells which.
     }
   }
-  return !existsSync(holder)
+  return !isOwnDirectory(holder)
 }
 
-function listEntriesOf(directory: string, uid: number): readonly string[] {
+function findOwner(path: string): number | undefined {
   try {
-    const paths = readdirSync(directory).map((name) => `${directory}/${name}`)
-    return paths.filter((path) => lstatSync(path, { throwIfNoEntry: false })?.uid === uid)
+    return lstatSync(path).uid
   } catch {
-    // The machine lacks this directory.
-    return []
+    // The entry is gone, has a name that is not UTF-8, or is another user's FUSE mount.
+    return undefined
   }
+}
+
+/** Throws if the directory cannot be listed, because a sweep would then spare nothing there. */
+function listEntriesOf(directory: string, uid: number): readonly string[] {
+  if (!existsSync(directory)) return []
+  const paths = readdirSync(directory).map((name) => `${directory}/${name}`)
+  return paths.filter((path) => findOwner(path) === uid)
 }
 
 /** Returns the paths that a user owns directly in the machine's temporary directories. */

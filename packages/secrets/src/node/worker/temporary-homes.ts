@@ -1,20 +1,22 @@
 // The option `ephemeral` on a machine without namespaces, such as a Docker container or a Mac. No mount is possible
 // there, so a program gets a new `HOME` and `TMPDIR` in the machine's temporary directory, which are removed at its end.
 //
-// Both lie in a directory of the worker, here called the holder. A program with its own user cannot change the holder.
-// So it cannot put a link in the place of a path that root removes.
+// Both lie in a directory of the worker, here called the holder. A program with its own user can neither change nor
+// rename the holder. So it cannot put a link in the place of a path that root gives away or removes.
 //
 // Such a program may also have written to `/tmp` itself. A sweep removes what its user owns there. The programs of a
 // task may share that user, so the sweep waits for the last of them.
 
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, realpathSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { createSerialQueue } from '@leastwise/base'
+import { createSerialQueue, errorCodeOf } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
 import { ephemeralPrelude } from '../isolation/ephemeral-isolation.ts'
 import { checkEnterable } from '../isolation/ephemeral-paths.ts'
 import { isWithin, locate } from '../isolation/paths.ts'
 import type { TaskUser } from '../isolation/view.ts'
+import { systemCode, unavailable } from '../system-error.ts'
+import { checkAncestors } from '../tmpfs/prove-tmpfs.ts'
 import type { ProgramRequest } from './program-request.ts'
 import { directoriesIn, emptyHolders, listTemporaryEntries, removeEmptyHolder, sweep } from './temporary-files.ts'
 
@@ -45,6 +47,7 @@ interface Usage {
 
 const GROUP_LISTS = 0o750
 const PRIVATE = 0o700
+const SUPERUSER = 0
 
 let hasWarned = false
 
@@ -57,14 +60,28 @@ function warnOnce(): void {
   )
 }
 
+/** Refuses a parent in which other users can rename the holder. An `emptyDir` of Kubernetes has no sticky bit. */
+function createFixedHolder(parent: string): string {
+  const prefix = `${realpathSync(parent)}/ephemeral-`
+  checkAncestors(prefix, SUPERUSER)
+  return mkdtempSync(prefix)
+}
+
 /** The worker's own `TMPDIR` may be closed to other users. In a read-only container, only `/dev/shm` is writable. */
 function createEmptyHolder(user: TaskUser | undefined): string {
   if (user === undefined) return realpathSync(mkdtempSync(`${tmpdir()}/ephemeral-`))
-  try {
-    return mkdtempSync('/tmp/ephemeral-')
-  } catch {
-    return mkdtempSync('/dev/shm/ephemeral-')
+  const failures: string[] = []
+  for (const parent of ['/tmp', '/dev/shm']) {
+    try {
+      return createFixedHolder(parent)
+    } catch (error) {
+      const isUnsafe = errorCodeOf(error) === 'MOUNT_UNSAFE'
+      failures.push(`${parent}: ${isUnsafe ? 'other users can rename its entries' : String(systemCode(error))}`)
+    }
   }
+  throw unavailable(
+    `task.start has no place for the home of an ephemeral program (${failures.join('; ')}); make /tmp a writable directory of root, with the mode 1777`,
+  )
 }
 
 function createHolder(user: TaskUser | undefined): string {
