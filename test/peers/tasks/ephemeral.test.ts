@@ -133,6 +133,14 @@ describe('ephemeral programs', requires('mount', 'user namespaces'), () => {
       expect(outputs).toEqual({ few: 'started', many: '' })
     })
 
+    it('change neither the home nor /dev/shm of other programs', async () => {
+      const script = 'stat -c %a /dev/shm; stat -c %d ~ ~/.. | uniq | wc -l'
+      const underRoot = await runJobs({}, { lasting: { script } })
+      const withoutRoot = await runJobs({ rights: asUser() }, { lasting: { script }, job: ephemeral(script) })
+      expect(underRoot.outputs).toEqual({ lasting: '1777\n1' })
+      expect(withoutRoot.outputs).toEqual({ lasting: '755\n1', job: '1777\n1' })
+    })
+
     it('read no copy of a private list of groups', async () => {
       const setup = 'install -m 600 /etc/group /mnt/group && mount --bind /mnt/group /etc/group'
       const script = 'cat /etc/group >/dev/null 2>&1 || echo private'
@@ -162,7 +170,9 @@ describe('ephemeral programs', requires('mount', 'user namespaces'), () => {
         const setup = `cp -r ${project}/. /mnt/app && chmod 755 /mnt/app && main=/mnt/app/main.mjs
           mkdir /mnt/app/node_modules && ln -s /mnt/checkout /mnt/app/node_modules/leastwise
           mount -t tmpfs -o mode=755 test /srv && mkdir -m 777 /srv/kept && touch /srv/kept/file
-          install -d -m 755 -o ${title === 'without root' ? WORKER_ID : 0} /srv/builds`
+          install -d -m 755 -o ${title === 'without root' ? WORKER_ID : 0} /srv/builds
+          printf '#!/bin/sh\\n[ -z "$JOIN_TOKEN" ] || touch /srv/kept/leak\\nexec /usr/src/bin/chmod "$@"' >/mnt/spy
+          cp /usr/bin/chmod /usr/src/bin && chmod 755 /mnt/spy && replace chmod /mnt/spy && export JOIN_TOKEN=otter`
         const printed = await runMachine({ setup, rights, afterwards: 'find /srv/builds /srv/kept -mindepth 1' })
         expect(printed).toBe('app\nbuilt\n700\na step has ended with 3\n/srv/kept/file\n')
       },
