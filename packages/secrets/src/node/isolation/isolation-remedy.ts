@@ -69,7 +69,7 @@ function remedyWithoutSetting(): string {
       'a part of /proc is covered, so under systemd remove ProtectKernelTunables, ProtectKernelLogs and ProtectHostname',
     mounts.includes('subset=pid') && 'a part of /proc is hidden, so under systemd remove ProcSubset',
     hasSystemCallFilter() &&
-      'system calls are filtered, so under systemd remove RestrictNamespaces, and set SystemCallFilter only to "@system-service @mount"',
+      'system calls are filtered, so under systemd remove RestrictNamespaces, and set SystemCallFilter only to "@system-service @mount @pkey"',
     "allow user namespaces, which AppArmor or a container such as Docker's may forbid",
   ]
   return remedies.filter(Boolean).join('; otherwise ')
