@@ -7,6 +7,7 @@ import { tryEncodeState } from './state-text.ts'
 /** What is known about the copy of a frozen state. */
 interface Origin {
   readonly frozen: object
+  readonly copy: object
   /** The members of the copy whose originals are not frozen, by their keys. `Object.freeze` leaves such members. */
   readonly unfrozenMembers: ReadonlyMap<string, object>
 }
@@ -20,23 +21,21 @@ export class FrozenCopies {
     if (!isObject(result) || !isObject(copy) || !Object.isFrozen(result)) return
     const originals = objectFieldsOf(result)
     const unfrozenMembers = new Map([...objectFieldsOf(copy)].filter(([key]) => !Object.isFrozen(originals.get(key))))
-    this.#origins.set(copy, { frozen: result, unfrozenMembers })
+    this.#origins.set(copy, { frozen: result, copy, unfrozenMembers })
   }
 
-  has(state: unknown): state is object {
-    return isObject(state) && this.#origins.has(state)
+  /** Returns undefined if the state is no copy of a frozen one. */
+  originOf(state: unknown): Origin | undefined {
+    return isObject(state) ? this.#origins.get(state) : undefined
   }
+}
 
-  /** Whether the change of a copy has hit a frozen part, and not only the inside of an unfrozen member. */
-  hasChangedFrozenPart(changedCopy: object): boolean {
-    const origin = this.#origins.get(changedCopy)
-    if (origin === undefined) return false
-    const { frozen, unfrozenMembers } = origin
-    if (unfrozenMembers.size === 0) return true
-    const members = objectFieldsOf(changedCopy)
-    const hasReplacedMember = [...unfrozenMembers].some(([key, member]) => members.get(key) !== member)
-    const frozenPartOf = (state: object): string | null =>
-      tryEncodeState(Object.entries(state).filter(([key]) => !unfrozenMembers.has(key)))
-    return hasReplacedMember || frozenPartOf(changedCopy) !== frozenPartOf(frozen)
-  }
+/** Whether the change of a copy has hit a frozen part, and not only the inside of an unfrozen member. */
+export function hasChangedFrozenPart({ frozen, copy, unfrozenMembers }: Origin): boolean {
+  if (unfrozenMembers.size === 0) return true
+  const members = objectFieldsOf(copy)
+  const hasReplacedMember = [...unfrozenMembers].some(([key, member]) => members.get(key) !== member)
+  const frozenPartOf = (state: object): string | null =>
+    tryEncodeState(Object.entries(state).filter(([key]) => !unfrozenMembers.has(key)))
+  return hasReplacedMember || frozenPartOf(copy) !== frozenPartOf(frozen)
 }
