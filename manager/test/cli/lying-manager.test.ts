@@ -19,7 +19,12 @@ describe('the answer of a compromised manager', () => {
     expect(await operateWith(TOKEN, 'token create worker')).toMatchObject({ code: 0, stdout: `${TOKEN.token}\n` })
   })
 
+  it.each(['jörg', 'CORP\\erin', "o'brien", 'app[bot]'])('may repeat the name %s, which was typed', async (id) => {
+    expect(await operateWith({ id }, `operator rm ${id} --revoke`)).toMatchObject({ code: 0, stdout: `${id}\n` })
+  })
+
   it.each([
+    ['operator rm jörg --revoke', { id: `jörg${COMMAND}` }],
     ['token create worker', { ...TOKEN, token: COMMAND }],
     ['token create worker --json', { ...TOKEN, token: COMMAND }],
     ['token create worker', { ...TOKEN, token: [COMMAND] }],

@@ -194,7 +194,7 @@ async function runOperatorCommand(
     else if ('list' in call) await tell((await listFromManager(target, call)) as never)
     else {
       const answer = await callManager(target, call)
-      checkAnswerWords(answer)
+      checkAnswerWords(answer, words)
       await tell(answer as never)
     }
   }

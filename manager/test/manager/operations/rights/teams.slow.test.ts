@@ -35,7 +35,8 @@ describe('a leaver', { timeout: 60_000 }, () => {
     await tokenOf('zoe strauß')
     expect(await readRecords(manager, { by: ' ZOË strauss' })).toHaveLength(spellings.length + 1)
 
-    const { stderr } = await operate(['operator', 'rm', name, '--revoke', '--data', data])
+    const { code, stdout, stderr } = await operate(['operator', 'rm', name, '--revoke', '--data', data])
+    expect([code, stdout]).toEqual([0, `${name}\n`])
     expect(stderr).toMatch(new RegExp(`have ended:\n  token ${own.id}\n.*other spellings.*  "Zoë Strauß"\n`, 's'))
     await expect(manager.operators.revoke(name)).rejects.toThrow(/other spellings.*"Zoë Strauß".*still work: token/)
     await issue('Erin')
