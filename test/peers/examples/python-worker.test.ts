@@ -49,8 +49,13 @@ async function openServer(clock = machineClock(), root: { root?: string; key?: s
   return { ca, tokens, secrets, me, events, token, stop, restart, url: `https://127.0.0.1:${port}` }
 }
 
-/** A server with a certificate of `ca`. Without a response for the route, it tells its client that it is evicted. */
-async function openRogue(ca: Ca, role: 'manager' | 'worker', responses: Record<string, object> = {}) {
+/** A server with a certificate of `ca`. Without a response for the route, it refuses its client with `code`. */
+async function openRogue(
+  ca: Ca,
+  role: 'manager' | 'worker',
+  responses: Record<string, object> = {},
+  code: unknown = 'NODE_EVICTED',
+) {
   const [signer, port] = [createNodeKey(), await freePort()]
   const cert = await ca.sign(await createCsr(signer), { nodeId: ROGUE_ID, role })
   const key = createPrivateKey({ key: Buffer.from(exportPrivateKey(signer)), format: 'der', type: 'pkcs8' })
@@ -58,7 +63,7 @@ async function openRogue(ca: Ca, role: 'manager' | 'worker', responses: Record<s
   const server = createServer({ cert, key: key.export({ format: 'pem', type: 'pkcs8' }) }, (request, response) => {
     const route = basename(request.url!)
     routes.add(route)
-    response.writeHead(route in responses ? 200 : 403).end(JSON.stringify(responses[route] ?? { code: 'NODE_EVICTED' }))
+    response.writeHead(route in responses ? 200 : 403).end(JSON.stringify(responses[route] ?? { code }))
   }).listen(port, '127.0.0.1')
   onTestFinished(() => server.close().closeAllConnections())
   return { routes, url: `https://127.0.0.1:${port}` }
@@ -89,7 +94,7 @@ function startWorker(
     await kill()
   })
   const prints = async (text: string): Promise<void> => await expect.poll(() => output, PATIENT).toContain(text)
-  return { exited, kill, prints }
+  return { exited, kill, prints, output: () => output }
 }
 
 /** Starts a worker, and waits until it has its first secret. */
@@ -161,6 +166,17 @@ describePeer('the Python worker', HAS_PYTHON ? needs('openssl') : 'no python3-cr
     ]
     await startWorker(tempDir(), [...rogues.map((rogue) => rogue.url), url], { token }).prints('joined as')
     expect(rogues.map(({ routes }) => [...routes])).toEqual([['trust'], ['trust'], ['trust']])
+  })
+
+  it("prints a server's refusal only if it is a plain code, and then tries the next server", async () => {
+    const { ca, token, url } = await openServer()
+    const trust = { trustBundle: ca.trustBundle }
+    const codes = ['\u001b[2Jforged', 'TOKEN_EXPIRED\nforged', ['forged']]
+    const rogues = await Promise.all(codes.map((code) => openRogue(ca, 'manager', { trust }, code)))
+    const worker = startWorker(tempDir(), [...rogues.map((rogue) => rogue.url), url], { token })
+    await worker.prints('the server has refused without a valid code')
+    await worker.prints('joined as')
+    expect(worker.output()).not.toContain('forged')
   })
 
   it('keeps its files during an outage, and restarts during one without a token', async () => {
