@@ -65,6 +65,9 @@ export async function rotateSigningKeys(publisher: Publisher): Promise<void> {
 export async function createTimerKey(publisher: Publisher): Promise<string> {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519')
   const timerKey = String(publicKey.export({ type: 'spki', format: 'pem' }))
+  // A new timer's key makes workers forget the versions that they have seen. So the key of the older job lists must go
+  // first, or the timer could bring a withdrawn job back.
+  await publisher.rotate('targets', { keys: [await publisher.createKey()] })
   const operatorKey = await publisher.createKey()
   // Either key is enough, so the operator can still sign without the timer.
   for (const role of ['snapshot', 'timestamp'])

@@ -37,7 +37,7 @@ describePeer("the timer's machine of signed jobs", needs('root', 'unshare', 'ip'
     await runPage(shell, readPage('guides/signed-jobs.md').split('## Change a secret')[0]!)
     await run(startTimerMachine())
 
-    expect(await run(blockWith('operator.ts timer'))).toBe('')
+    expect(await run(blockWith('operator.ts timer'))).toMatch(/^warning: the new key of targets signs again: .*$/)
     expect(await run('find /srv/shop /srv/signed-jobs -name timer.key -printf "%p %m"')).toBe(
       '/srv/signed-jobs/timer.key 600',
     )
