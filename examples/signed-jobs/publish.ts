@@ -20,7 +20,7 @@ const LAST_FILE = 'data/published.json'
 
 /** With `replace`, new keys may drop the changes that the former keys have signed. */
 export async function publish(replace: boolean): Promise<void> {
-  const { files, sealed } = await readJson<Publication>(PUBLICATION_FILE, 'run `operator.ts renew`, which writes it')
+  const { files, sealed } = await readPublication()
   const servedFiles = await call<Files>('/published')
   const lastFiles = existsSync(LAST_FILE) ? await readJson<Files>(LAST_FILE, 'remove it') : {}
 
@@ -41,6 +41,14 @@ export async function publish(replace: boolean): Promise<void> {
   }
   // The values come last, because an older `trust/` may have sealed them for a removed reader.
   for (const secret of sealed) await call('/secret', secret)
+}
+
+async function readPublication(): Promise<Publication> {
+  const remedy = 'run `operator.ts renew`, which writes it'
+  const { files, sealed } = (await readJson<Partial<Publication> | null>(PUBLICATION_FILE, remedy)) ?? {}
+  if (!files?.['root.json'] || !Array.isArray(sealed))
+    throw new Error(`${PUBLICATION_FILE} is no publication; ${remedy}`)
+  return { files, sealed }
 }
 
 async function readJson<Content>(path: string, remedy: string): Promise<Content> {

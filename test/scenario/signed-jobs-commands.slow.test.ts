@@ -60,6 +60,18 @@ describe('admin.ts publish', () => {
     await team.run(winner, 'admin publish replace')
   })
 
+  it('sends nothing of a file that is no whole publication', LIMIT, async () => {
+    const team = openTeam({ examples })
+    await team.startServer()
+    await team.run('alice', 'operator init')
+    const { files } = JSON.parse(readFileSync(team.pathOf('alice/publication.json'), 'utf8')) as { files: object }
+    for (const content of [null, HELLO, { files }, { files: {}, sealed: [] }]) {
+      team.write('alice/publication.json', JSON.stringify(content))
+      await expectFailure(team, 'alice', 'admin publish', 'publication.json is no publication; run `operator.ts renew`')
+    }
+    await expectFailure(team, 'alice', 'admin expiry', 'the server has no signatures')
+  })
+
   it('refuses an older directory that a restored server would take', LIMIT, async () => {
     const team = openTeam({ examples })
     const server = await team.startServer()
