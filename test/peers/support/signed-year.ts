@@ -136,7 +136,8 @@ const EVENTS: Readonly<Record<number, (year: Year) => Promise<void>>> = {
     await team.run('bob', 'operator renew root targets')
     await publishThroughTimer(team, 'bob')
     // Bob's laptop has not called the server for most of the year, so its certificate has expired.
-    expect((await team.attempt('bob', 'admin expiry')).stderr).toContain('IDENTITY_EXPIRED')
+    const { stderr } = await team.attempt('bob', 'admin expiry')
+    expect(stderr).toMatch(/^IDENTITY_EXPIRED: .*`admin.ts token admin`.*JOIN_TOKEN/)
     await team.invite('bob')
     await team.run('bob', 'admin expiry')
   },
