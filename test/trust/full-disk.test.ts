@@ -8,11 +8,11 @@ const DISK_FULL = new Error('the disk is full')
 async function pinRoot() {
   const made = forge('tuf')
   const { memory, source } = made.parts
-  const faults = { isDiskFull: false, isSourceDown: false }
+  const faults = { isDiskFull: false, isSourceDown: false, failingWrite: 0 }
   const writes = { count: 0 }
   const save: typeof memory.save = async (bytes) => {
     writes.count += 1
-    if (faults.isDiskFull) throw DISK_FULL
+    if (faults.isDiskFull || writes.count === faults.failingWrite) throw DISK_FULL
     await memory.save(bytes)
   }
   const fetch: typeof source.fetch = async (name, maxBytes) => {
@@ -83,6 +83,16 @@ describe('a node whose disk is full', () => {
     writes.count = 0
     await trust.refresh()
     expect(writes.count).toBe(0)
+  })
+
+  it.each([1, 2])('reports the failure of write %i of a refresh, although the next write succeeds', async (nth) => {
+    const { faults, writes, trust, withdraw, restart } = await pinRoot()
+    await trust.refresh()
+    withdraw()
+    faults.failingWrite = writes.count + nth
+    await expect(trust.refresh()).rejects.toBe(DISK_FULL)
+    expect(signedNames(await restart())).toEqual([])
+    await trust.refresh()
   })
 
   it('has no metadata until it has stored some', async () => {
