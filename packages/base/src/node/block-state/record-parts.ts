@@ -11,6 +11,9 @@
 //
 // Two processes may append parts for the same record at the same time. The one that stores its last part first has won.
 // The other one gives up, and its `append` returns false, as that of any store does when the index is taken.
+//
+// `log.stage` says how this process writes. At `unsplit`, it passes each record to the store as it is. At `switching`,
+// it has decided to write parts, and at `parts`, all processes write them. A block never returns to an earlier stage.
 
 import { randomFillSync } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -65,11 +68,12 @@ function isAnotherWriterActive({ attempts }: PartLog, writerId: string): boolean
 }
 
 /**
- * Whether a part that was read back differs from the part that this process has sent. A faulty driver or a short column
- * can cause that. It must be noticed before a trim deletes the older records, which are then the only intact state.
+ * Whether a part that was read back differs from the part that this process has sent, as when a short column has cut
+ * it. This must be noticed before a trim deletes the older records, which are then the only intact state.
  *
- * `verified-trim.ts` makes this check for each append that has returned true. This function covers the appends that
- * have returned false, but are stored. That happens if a driver sends an append twice, and reports the second result.
+ * The check is needed after an append that has returned false, because that part may be stored all the same. A driver
+ * may send one append twice: the first stores the part, and the second finds the index taken. The next read then adds
+ * the stored bytes to our own attempt. For an append that has returned true, `verified-trim.ts` makes the check.
  */
 function hasChangedPart(attempt: Attempt | undefined, sentPieces: readonly Uint8Array[]): boolean {
   return sentPieces.some((sentPiece, partNumber) => {
@@ -78,7 +82,7 @@ function hasChangedPart(attempt: Attempt | undefined, sentPieces: readonly Uint8
   })
 }
 
-/** Appends one part or unsplit record to the host's store, and returns whether the store has taken it. */
+/** Appends one part or unsplit record to the host's store. If the store takes it, it is added to `log` too. */
 async function appendToStore(log: PartLog, stored: StoredRecord): Promise<boolean> {
   const isStored = await log.store.append(stored)
   if (isStored) addStored(log, stored)
@@ -95,6 +99,8 @@ async function appendInParts(
   const attemptId = newAttemptId(writerId)
   const pieces = splitRecord(record)
   while (!log.isRolledBack && recordIndex === nextRecordIndex(log)) {
+    // The loop has no counter. `appendToStore` and `readNewParts` add each stored part to its attempt in `log`, so the
+    // attempt shows which part is next. It is undefined until its first part is stored.
     const ownAttempt = attempts.get(attemptId)
     // Without this wait, a series of small records would keep a large one from ever being finished.
     if (ownAttempt === undefined && isAnotherWriterActive(log, writerId)) {
@@ -131,11 +137,13 @@ interface PartTrim {
 }
 
 /**
- * The caller of `trim` gives the record index of a snapshot, but the host's store needs the store index of its first
- * part. `log.wholeRecords` has both, but each read drops the older records from it. So two starts are kept longer:
+ * A trim deletes all records before a snapshot. The caller gives the record index of that snapshot, but the host's
+ * store needs the store index of its first part. A `RecordStart` is this pair of indexes.
  *
- * - `lastSnapshot`, for a trim long after the snapshot, whose writer may have died before its own trim.
- * - `lastTrim`, for the repetition of a trim that has failed.
+ * Each record in `log.wholeRecords` has its pair, but each read drops the older records. So two pairs are kept here:
+ *
+ * - `lastSnapshot`: if the writer of a snapshot has died before its trim, this process may trim much later.
+ * - `lastTrim`: if a trim has failed, it is repeated later.
  */
 function createPartTrim(log: PartLog): PartTrim {
   let lastSnapshot: RecordStart | undefined

@@ -59,7 +59,7 @@ type ReadStatus =
   | { readonly kind: 'rolled-back'; readonly error: Error }
 
 /** What the functions of one reader share. */
-interface ReaderState<State, Event> {
+interface ReaderContext<State, Event> {
   readonly block: Block
   readonly store: BlockStore
   readonly rules: StateRules<State, Event>
@@ -75,7 +75,7 @@ interface ReaderState<State, Event> {
 }
 
 /** Sets the final status `rolled-back`, and returns the error for this read and all later ones. */
-function markRolledBack<State, Event>(reader: ReaderState<State, Event>): Error {
+function markRolledBack<State, Event>(reader: ReaderContext<State, Event>): Error {
   const { name, Refusal } = reader.block
   const error = new Refusal(
     'STORE_ROLLED_BACK',
@@ -97,8 +97,10 @@ function hasLostRecord(knownPosition: Position, records: readonly StoredRecord[]
 
 /**
  * Warns if a record has another unlock key than the one before it. To change that key, the host gives a pair: first the
- * new key, and second the former one. Both are accepted, so a thief of the former key could forge a snapshot. This is
- * only a warning, because the key may change in both directions during a rolling restart.
+ * new key, and second the former one. Both are accepted, so a thief of the former key could forge a snapshot.
+ *
+ * The reader cannot refuse such a record, because it may be honest. While the host's processes restart one by one, some
+ * still write with the former key, and others with the new one.
  */
 function warnIfKeyChanged({ name, formerWrapper }: Block, before: Position, after: Position): void {
   const hasKeyPair = formerWrapper() !== null
@@ -110,7 +112,7 @@ function warnIfKeyChanged({ name, formerWrapper }: Block, before: Position, afte
   )
 }
 
-function setLastRecord<State, Event>(reader: ReaderState<State, Event>, stored: SealedRecord, state: State): void {
+function setLastRecord<State, Event>(reader: ReaderContext<State, Event>, stored: SealedRecord, state: State): void {
   const { position, claimMs, record } = stored
   reader.state = state
   reader.lastRecord = { position, claimMs, bytes: record.length, seenAt: performance.now() }
@@ -122,7 +124,7 @@ function setLastRecord<State, Event>(reader: ReaderState<State, Event>, stored: 
  * @param knownStateId - The random id of the state before this read. It is undefined in the first read.
  */
 async function applyRecord<State, Event>(
-  reader: ReaderState<State, Event>,
+  reader: ReaderContext<State, Event>,
   stored: StoredRecord,
   knownStateId: string | undefined,
 ): Promise<void> {
@@ -140,7 +142,7 @@ async function applyRecord<State, Event>(
 }
 
 /** Reads and applies the records after the last known one, and returns them. */
-async function readNewRecords<State, Event>(reader: ReaderState<State, Event>): Promise<readonly StoredRecord[]> {
+async function readNewRecords<State, Event>(reader: ReaderContext<State, Event>): Promise<readonly StoredRecord[]> {
   if (reader.status.kind === 'rolled-back') throw reader.status.error
   const knownPosition = reader.lastRecord?.position
   // The last known record is read again, to see that the store still has it.
@@ -164,7 +166,7 @@ function statusAfterFailure(status: ReadStatus, error: unknown): ReadStatus {
 }
 
 /** Reads the new records, and updates the status. It calls the listeners after new records, and after a failure. */
-async function readToEnd<State, Event>(reader: ReaderState<State, Event>): Promise<readonly StoredRecord[]> {
+async function readToEnd<State, Event>(reader: ReaderContext<State, Event>): Promise<readonly StoredRecord[]> {
   const lastRecordBefore = reader.lastRecord
   try {
     const newRecords = await readNewRecords(reader)
@@ -179,8 +181,11 @@ async function readToEnd<State, Event>(reader: ReaderState<State, Event>): Promi
   }
 }
 
-/** Returns the last time at which the state is known to be current. */
-function currentUntil<State, Event>({ status, lastReadAt }: ReaderState<State, Event>): number {
+/**
+ * Returns the time until which the state counts as current. `Infinity` means that there is no such limit, because the
+ * last read has succeeded. `-Infinity` means that the state must count as outdated at any time.
+ */
+function currentUntil<State, Event>({ status, lastReadAt }: ReaderContext<State, Event>): number {
   if (status.kind === 'current') return Infinity
   if (status.kind === 'store-failed') return lastReadAt
   // The state is known to differ from that of the store, and nobody knows since when.
@@ -192,7 +197,7 @@ export function createStoreReader<State, Event>(
   store: BlockStore,
   rules: StateRules<State, Event>,
 ): StoreReader<State> {
-  const reader: ReaderState<State, Event> = {
+  const reader: ReaderContext<State, Event> = {
     block,
     store,
     rules,
