@@ -12,10 +12,10 @@
 //
 // Each step gets a `Desk`, which holds the present publication, the operator's keys and the time.
 //
-// The functions call each other in this order:
+// There are two ways through the functions, one for a new change and one for a waiting draft:
 //
 //   change -> submitEdits -> publishOrSaveDraft -> tryToPublish -> signWithOwnKeys
-//             countersign -> publishOrSaveDraft
+//   countersign -----------> publishOrSaveDraft -> tryToPublish -> signWithOwnKeys
 
 import { TrustError } from '../errors.ts'
 import { findWarnings } from '../publish/warnings.ts'
@@ -102,6 +102,7 @@ function deskFor({ settings }: PublisherState, published: Publication | null): D
   return { published, keys, now: now() }
 }
 
+/** Tells the two results of `complete` apart. A publication has `files`, and a list of unsigned roles does not. */
 const isPublication = (value: Publication | DraftFacts['roles']): value is Publication => 'files' in value
 
 /** Adds all signatures for which this operator has the keys. It writes nothing. */
@@ -125,8 +126,10 @@ async function saveNewKeys(state: PublisherState): Promise<void> {
 }
 
 /**
- * Reports the problems of a new publication. An application with the listener `onWarning` gets all of them. Any other
- * gets process warnings, but only once a role has expired, and none about the change itself.
+ * Reports the problems of a new publication.
+ *
+ * - With the listener `onWarning`, the application gets all warnings about the publication and about the change.
+ * - Without it, only those about the publication are emitted, as process warnings, and only if a role has expired.
  */
 function warnOfPublication(publication: Publication, desk: Desk, { warn, onWarning }: PublisherSettings): void {
   const roles = rolesOf(publication)
@@ -140,7 +143,7 @@ async function tryToPublish(state: PublisherState, draft: Draft, desk: Desk): Pr
   const { publicFolder, settings } = state
   const signing = await signWithOwnKeys(draft, desk, settings.freshMs)
   if (signing.status === 'lacks-signatures') {
-    // The waiting draft names the new keys, so they must be kept.
+    // A change may create keys. The draft that now waits has their public halves, so the private ones must be saved.
     await saveNewKeys(state)
     return signing
   }

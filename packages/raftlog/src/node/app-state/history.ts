@@ -1,6 +1,9 @@
-// The history of an application's own state, as a journal or the ready-made manager keeps it in memory. It has a
-// checkpoint, which is the encoded state at one moment, and the events after that checkpoint. In the log, an event is a
-// record of the type `host-recorded`, and a checkpoint is one of the type `host-kept`.
+// Keeps in memory what is needed to rebuild an application's own state: a checkpoint, which is the encoded state at one
+// moment, and the events after it. Journals use this history, and so does the optional program in the folder `manager`.
+//
+// The log stores two types of records for it, in whose names "host" means the application:
+// - `host-recorded` has one event.
+// - `host-kept` has a checkpoint.
 //
 // A history is a linked list. Each `StateHistory` object is one position in it, and points to the position before:
 //
@@ -72,7 +75,7 @@ export class StateHistory {
     allEventsText: '',
   })
 
-  /** The version of the application's decider that has written the last record. */
+  /** The version of the application's decider (its functions `decide` and `evolve`) that wrote the last record. */
   readonly version: number
   /**
    * The number of records that were added to the empty history to reach this position. A loaded checkpoint counts as
@@ -116,8 +119,10 @@ export class StateHistory {
   }
 
   /**
-   * Returns the history with one more record. For the same event, a second call returns the same object. So a state
-   * that was computed before the event was written can be reused afterwards.
+   * Returns the history with one more record.
+   *
+   * An event is usually added twice: when it is decided, and again when the log has stored it. The second call returns
+   * the same object as the first, so the caller can reuse the state that it has computed for that object.
    */
   after(record: AppStateRecord): StateHistory {
     const { version = FIRST_VERSION } = record
@@ -174,7 +179,10 @@ export class StateHistory {
     this.#source = checkpointSource(checkpoint)
   }
 
-  /** Returns the way to this position from the newest one that `isStart` accepts, or else from the oldest one. */
+  /**
+   * Walks back from this position until `isStart` accepts one, or until there is no earlier one. Returns the position
+   * where it has stopped, and the steps that lead from there to this position.
+   */
   since(isStart: IsStart): HistorySpan {
     return searchBackwards(this, isStart)
   }
@@ -191,6 +199,7 @@ export class StateHistory {
 function searchBackwards(newest: StateHistory, isStart: IsStart): HistorySpan {
   const steps: StateHistory[] = []
   let position = newest
+  // `steps` is filled backwards. So its last item is the position just left, which follows `position` in the history.
   while (position.before !== null && !isStart(position, steps.at(-1))) {
     steps.push(position)
     position = position.before

@@ -14,7 +14,7 @@ import { isDiskFullError } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
 import { listenIn } from './holder-socket.ts'
 import { describeThisProcess, type Holder, isAlive, isOfThisBoot, readHolder } from './lock-holder.ts'
-import { isPresent } from './system-error.ts'
+import { codeOf } from './system-error.ts'
 
 // `npm run generate` copies the next comment into the description of the log format.
 
@@ -24,11 +24,14 @@ import { isPresent } from './system-error.ts'
 
 const LOCK_NAME = 'LOCK'
 const PRIVATE_FILE = 0o600
-// How many breaker locks may be nested (see `takeFromDeadHolder`). Each further level is needed only if a process has
-// died during the few system calls for which it held a breaker lock.
+// A breaker lock is a second lock, which a process holds while it replaces the lock of a dead holder. If it dies during
+// those few system calls, the breaker lock must be replaced in turn, under a further one. This limits that nesting.
 const MAX_BREAKER_LEVELS = 4
 
-/** `in-doubt` tells the next holder that some writes may not have reached the disk, as after a failed flush. */
+/**
+ * - `in-order`: all is well, so the lock file is removed.
+ * - `in-doubt`: some writes may not have reached the disk, as after a failed flush. The next holder inherits the lock.
+ */
 type ReleaseMode = 'in-order' | 'in-doubt'
 
 /** An exclusive lock that this process holds on a directory. */
@@ -82,7 +85,7 @@ async function linkIfFree(ownPath: string, path: string): Promise<boolean> {
     await link(ownPath, path)
     return true
   } catch (error) {
-    const isNameTaken = isPresent(error)
+    const isNameTaken = codeOf(error) === 'EEXIST'
     if (isNameTaken) return false
     throw error
   }
@@ -126,7 +129,8 @@ async function takeFromDeadHolder(
   const breakerPath = `${path}.break`
   if ((await takeLock(contender, breakerPath, breakerLevelsLeft - 1)) === 'busy') return 'busy'
   try {
-    // A faster process may have replaced the file before this one got the breaker lock.
+    // A faster process may have replaced the file before this one got the breaker lock. The lock is then busy, unless
+    // that process has already released it.
     const presentHolder = await readHolder(path)
     if (presentHolder?.text !== deadHolder.text) return await takeIfFree(contender, path)
     await replaceByLink(ownPath, path)
