@@ -123,18 +123,17 @@ export class StateHistory {
    *
    * An event is usually added twice: when it is decided, and again when the log has stored it. The second call returns
    * the same object as the first, so the caller can reuse the state that it has computed for that object.
+   *
+   * The last two parameters only speed up the loading of a large checkpoint.
+   *
+   * @param isDecoded - Whether the record was just decoded from plain data, and no other code holds its state.
+   * @param stateText - The text from which that state was decoded.
    */
-  after(record: AppStateRecord): StateHistory {
+  after(record: AppStateRecord, isDecoded = false, stateText?: string): StateHistory {
     const { version = FIRST_VERSION } = record
-    if (record.type === 'host-kept') return this.#afterCheckpoint(checkpointOf(record), version)
-    return this.#afterEvent(record.event, version)
-  }
-
-  /** Like {@link after}, but faster for a large checkpoint. {@link checkpointOfDecoded} says when it may be used. */
-  afterDecoded(record: AppStateRecord, stateText?: string): StateHistory {
-    const { version = FIRST_VERSION } = record
-    if (record.type === 'host-kept') return this.#afterCheckpoint(checkpointOfDecoded(record, stateText), version)
-    return this.#afterEvent(record.event, version)
+    if (record.type !== 'host-kept') return this.#afterEvent(record.event, version)
+    const checkpoint = isDecoded ? checkpointOfDecoded(record, stateText) : checkpointOf(record)
+    return this.#afterCheckpoint(checkpoint, version)
   }
 
   #afterCheckpoint(checkpoint: EncodedState, version: number): StateHistory {
