@@ -1,4 +1,5 @@
-import { execFile, spawnSync } from 'node:child_process'
+import { execFile, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import {
   existsSync,
   mkdirSync,
@@ -21,6 +22,7 @@ import {
   formerRelease,
   lacksFormerSources,
 } from '../../../../test/peers/support/former-release.ts'
+import { freePort } from '../../../../test/peers/support/free-port.ts'
 import { describePeer } from '../../../../test/peers/support/needs.ts'
 import { BUILD_LIMIT_MS, installProject, lacksPackage } from '../../../../test/peers/support/user-project.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
@@ -174,15 +176,19 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
     expect(compile('mocks')).toBe('')
   })
 
-  it('each program of its README runs', async () => {
+  it('the server and the worker of its README run', async () => {
     const programs = blocks(readFileSync(join(project, 'README.md'), 'utf8')).filter(
       ({ language, flags }) => language === 'js' && flags[0] !== 'no-run',
     )
-    expect(programs).not.toEqual([])
-    for (const { line, text } of programs) {
-      writeFileSync(join(project, `readme-${line}.mjs`), text)
-      expect(await run(tempDir(), join(project, `readme-${line}.mjs`))).not.toBe('')
-    }
+    expect(programs.map(({ flags }) => flags[0])).toEqual(['server.mjs', 'worker.mjs'])
+    // The README's port may be taken on this machine.
+    const port = String(await freePort())
+    for (const { flags, text } of programs) writeFileSync(join(project, flags[0]!), text.replaceAll('8443', port))
+    const cwd = tempDir()
+    const server = spawn(process.execPath, [join(project, 'server.mjs')], { cwd, stdio: ['ignore', 'pipe', 'inherit'] })
+    onTestFinished(() => void server.kill())
+    expect(String(await once(server.stdout, 'data'))).toBe('ready\n')
+    expect(await run(cwd, join(project, 'worker.mjs'))).toBe('bill has read 4242\nevicted\n')
   })
 
   it('its example programs run', { timeout: BUILD_LIMIT_MS }, async () => {
