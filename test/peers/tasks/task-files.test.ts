@@ -29,6 +29,11 @@ describePeer('the files of a task', needs('ip'), () => {
       expect(outputs).toEqual({ job: 'otter' })
     })
 
+    it('reach a program whose home cannot be made', async () => {
+      const { outputs } = await runJobs({ setup: 'replace chown /usr/bin/false' }, { job: { script: READ_SECRET } })
+      expect(outputs).toEqual({ job: 'otter' })
+    })
+
     it('reach a program whose account cannot be made', async () => {
       const job = { script: `id -un >/dev/null 2>&1 || ${READ_SECRET}` }
       const { outputs } = await runJobs(
