@@ -146,6 +146,15 @@ it('a publisher follows a new password', async () => {
 
 describeKeptCommands('journal', async (rules) => await openJournal({ store: memoryStore(), ...rules }))
 
+it('a journal keeps its first state if the host reuses the object initial', async () => {
+  const initial = { names: ['first'] }
+  const evolve = ({ names }: typeof initial, name: string) => ({ names: [...names, name] })
+  await using journal = await openJournal({ store: memoryStore(), initial, evolve })
+  initial.names.push('changed')
+  await journal.append('second')
+  expect(journal.state).toEqual({ names: ['first', 'second'] })
+})
+
 describe('a proxy with members that it does not list', () => {
   const over = <Own extends object, Rest extends object>(own: Own, rest: Rest) =>
     new Proxy(own, { get: (_, key): unknown => Reflect.get(key in own ? own : rest, key) }) as Own & Rest

@@ -45,7 +45,13 @@ for (const [name, newStorage] of [
       return again.state
     },
     {
-      reused: { ...STATE, 'openJournal 0.evolve 1': 'hostsOwn', 'openJournal.commit 0': 'compared' },
+      reused: {
+        ...STATE,
+        'openJournal 0.evolve 1': 'hostsOwn',
+        'openJournal.commit 0': 'compared',
+        // The state begins as a copy. The host's object only serves to recognize a reset to it.
+        'openJournal 0.initial': 'compared',
+      },
       logged: { 'openJournal 0.evolve 1, openJournal 0.decide 1': 'hostsOwn' },
     },
   )
