@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { drawTaskUser } from '../../../../packages/secrets/src/node/isolation/task-user.ts'
 import { createSharedMemory } from '../../../../packages/secrets/src/node/worker/shared-memory.ts'
+import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
@@ -72,6 +73,19 @@ describe('what tasks leave in shared memory', requires('root'), () => {
     await makeRoomAfterGrace()
     await makeRoomAfterGrace()
     expect(warnings()).toEqual([expect.stringContaining(`${directory} was full, so the files of ended tasks`)])
+  })
+
+  it.each(['find', 'sh'])('stays, and causes no warning of a removal, on a machine without %s', async (program) => {
+    const { beginTask, makeRoomAfterGrace, entries } = setUp()
+    const warnings = collectWarnings('')
+    beginTask('result').end()
+    fakeFs('accessSync', (path, real) => {
+      if (String(path).endsWith(`/${program}`)) throw new Error('ENOENT')
+      return real()
+    })
+    await makeRoomAfterGrace()
+    expect(entries()).toContain('result')
+    expect(warnings()).toEqual([])
   })
 
   it('gets no note from a worker whose directory has a name of its own', () => {
