@@ -35,8 +35,9 @@ function* misplaced(name: string, given: unknown[]): Generator<readonly [string,
   for (const [at, argument] of given.entries()) {
     const wrongs = new Map<string, unknown[]>()
     replaceIn(argument, `${name} ${at}`, (value, path) => {
+      // A call may read only one item of a list, which a random id chooses. So one wrong list has a token in each item.
       const inside = Array.isArray(value)
-        ? [[TOKEN]]
+        ? [[TOKEN], value.map(() => TOKEN)]
         : isData(value) && !(Symbol.iterator in value)
           ? [{ ...value, [TOKEN]: '' }]
           : []
