@@ -65,6 +65,22 @@ export function ownStateStylesContract(name: string, create: () => OpenState | P
       expect([decider.initial, warnings()]).toEqual([emptyShop(), []])
     })
 
+    it.each(SIZES)('goes on with the %s state that the host holds, after a reset in place', async (_size, row) => {
+      const decider = deciderWith((shop, initial) => Object.assign(shop, initial))
+      const own = await (await create())(decider)
+      await own.add(row)
+      const held = own.state()
+      for (const event of ['clear', 'the next row']) await own.add(event)
+      expect(held).toEqual({ ...emptyShop(), rows: ['the next row'] })
+      expect(decider.initial).toEqual(emptyShop())
+    })
+
+    it('copies a state that was reset in place and then frozen', async () => {
+      const decider = deciderWith((shop, initial) => Object.freeze(Object.assign(shop, initial)))
+      expect(await run(await create(), decider, ['a row', 'clear', 'a row', 'clear'])).toEqual(emptyShop())
+      expect(decider.initial).toEqual(emptyShop())
+    })
+
     it('runs a getter of initial once, and copies a reset to its result', async () => {
       const initial = emptyShop()
       let reads = 0

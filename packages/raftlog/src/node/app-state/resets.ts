@@ -27,6 +27,11 @@ function isResetTo({ initial, objectKeys }: ResetTarget, state: Fields): boolean
   )
 }
 
+/** Gives a state the objects of its copy. Returns false if the state is read-only. */
+function adoptObjects({ objectKeys }: ResetTarget, state: Fields, copy: Fields): boolean {
+  return objectKeys.filter((key) => isObject(state[key])).every((key) => Reflect.set(state, key, copy[key]))
+}
+
 /** Keeps the host's `initial` out of the state where it can, and otherwise notices the damage. */
 export class ResetGuard {
   readonly #initialText: string
@@ -48,13 +53,22 @@ export class ResetGuard {
     this.#target = { initial: initial as Fields, objectKeys: [...objectFieldsOf(initial).keys()] }
   }
 
-  /** Returns a copy of a state that was reset to `initial`, and any other state as it is. */
-  copyIfReset(state: unknown): unknown {
-    const isReset = this.#target !== null && isObject(state) && isResetTo(this.#target, state as Fields)
+  /**
+   * Returns a copy of a state that was reset to `initial`, and any other state as it is.
+   *
+   * @param formerState - The argument of the host's function. If that was reset in place, only its members are replaced,
+   *   because the host may hold it.
+   */
+  copyIfReset(state: unknown, formerState: unknown): unknown {
+    const target = this.#target
+    const isReset = target !== null && isObject(state) && isResetTo(target, state as Fields)
     if (!isReset) return state
     // Only a copy of the whole state keeps the references between its objects.
     const text = tryEncodeState(state)
-    return text === null ? state : decodeState(text)
+    if (text === null) return state
+    const copy = decodeState(text)
+    const isResetInPlace = state === formerState && state !== target.initial
+    return isResetInPlace && adoptObjects(target, state as Fields, copy as Fields) ? state : copy
   }
 
   /** Whether `initial` has changed since the opening, and shares one of these objects with the state. */
