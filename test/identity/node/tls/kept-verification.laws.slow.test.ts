@@ -1,4 +1,5 @@
 // `peerOf` keeps the verification of each connection. Whatever it has kept, it must say what a new `verifyPeer` says.
+import { once } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import { errorCodeOf } from '@leastwise/base'
 import { createNodeKey, systemPorts, systemVerifier } from '@leastwise/identity/node'
@@ -171,6 +172,14 @@ describe('a connection that peerOf has verified', () => {
     expect(() => peerOf(socket, { ...trust, now: notBefore - 1 })).toThrow()
     expect(() => peerOf(socket, { ...trust, now: notAfter + 1 })).toThrowCode('PEER_EXPIRED')
     for (const now of [notBefore, notAfter]) expect(peerOf(socket, { ...trust, now })?.nodeId).toBe(NODE_ID)
+  })
+
+  it('has a peer after its close only for the same list of roots', async () => {
+    const [socket, trust] = [await connectAs(client), trustIn([ROOTS.old])]
+    const peer = peerOf(socket, trust)
+    await once(socket.destroy(), 'close')
+    expect(peerOf(socket, trust)).toEqual(peer)
+    expect(() => peerOf(socket, trustIn([ROOTS.old]))).toThrowCode('PEER_DISCONNECTED')
   })
 
   it("is verified again by a host's own verifier, also after the same roots in another list", async () => {
