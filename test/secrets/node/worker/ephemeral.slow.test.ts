@@ -9,6 +9,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sharedMemory } from '../../../../packages/secrets/src/node/worker/shared-memory.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
 import { failWith, imitate, mockFs } from '../mock-fs.ts'
 import { openLinkedPair, startReceiver } from '../support.ts'
 import { freshRoot } from '../tmpfs-root.ts'
@@ -94,6 +95,26 @@ describe('an ephemeral program in a namespace', requires('namespaces'), () => {
   it('is refused if the option is no boolean', async () => {
     const { run } = await (await openWorker())()
     await expect(run('true', { ephemeral: 'no' as unknown as boolean })).rejects.toThrow('ephemeral is')
+  })
+})
+
+describe('options whose class has a member ephemeral', requires('namespaces'), () => {
+  async function workingDirectoryWith(member: unknown): Promise<string> {
+    const { task } = await (await openWorker())()
+    const options = Object.assign(Object.create({ ephemeral: member }) as StartOptions, { stdio: 'pipe' })
+    const { child, exited } = await task.start('pwd', [], options)
+    const [output] = await Promise.all([text(child.stdout!), exited])
+    return output.trim()
+  }
+
+  it('start an ephemeral program if it is true', async () => {
+    expect(await workingDirectoryWith(true)).toMatch(/^\/\S+home$/)
+  })
+
+  it.each([() => true, 'a word'])('start an ordinary program with a warning if it is %s', async (member) => {
+    const warnings = collectWarnings('LEASTWISE_UNCHECKED')
+    expect(await workingDirectoryWith(member)).toBe('/')
+    expect(warnings()).toEqual(['task.start ignores an inherited ephemeral; give true or false'])
   })
 })
 
