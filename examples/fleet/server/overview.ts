@@ -2,9 +2,9 @@
 import type { CaNode } from 'leastwise/identity/node'
 import type { Fleet } from './blocks.ts'
 import { listCustomers } from './customers.ts'
-import { listMachines, type MachineRow } from './machines.ts'
+import { findForgottenMachines, listMachines, type MachineRow } from './machines.ts'
 
-export type MachineState = 'online' | 'offline' | 'not installed' | 'expired'
+export type MachineState = 'online' | 'offline' | 'not installed' | 'expired' | 'forgotten'
 
 export interface Machine {
   readonly tokenId: string
@@ -36,6 +36,7 @@ export async function readOverview(fleet: Fleet): Promise<Overview> {
   const revokedTokenIds = new Set<string>(revokedTokens.map(({ id }) => id))
 
   function stateOf(row: MachineRow, node: CaNode | undefined): MachineState {
+    if (row.isForgotten === true) return 'forgotten'
     if (node !== undefined) return row.isOnline ? 'online' : 'offline'
     const canJoin = row.nodeId === null && !row.isTokenExpired && !revokedTokenIds.has(row.tokenId)
     return canJoin ? 'not installed' : 'expired'
@@ -49,7 +50,7 @@ export async function readOverview(fleet: Fleet): Promise<Overview> {
   }
 
   return {
-    machines: rows.map(toMachine),
+    machines: [...findForgottenMachines(rows, nodes), ...rows].map(toMachine),
     customers: [...currentVersions.keys()],
     nodes,
     rootPem: fleet.ca.trustBundle,
