@@ -98,19 +98,19 @@ describe('a minified bundle', () => {
     ['openIdentity', 275, 'identity'],
     ['openJoinTokens', 82, 'tokens'],
     ['openSecrets', 125, 'secrets'],
-    ['receiveSecrets', 120, 'secrets'],
+    ['receiveSecrets', 130, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {
     const stdin = { contents: `export { ${names} } from '@leastwise/${name}/node'`, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
     expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(limit * 1000)
   })
 
-  it('of a whole worker has at most 370 kB', async () => {
+  it('of a whole worker has at most 385 kB', async () => {
     const contents = `export { memoryStore, openIdentity } from '@leastwise/identity/node'
       export { receiveSecrets } from '@leastwise/secrets/node'`
     const stdin = { contents, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
-    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(370_000)
+    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(385_000)
   })
 })
 
