@@ -115,6 +115,21 @@ describe('a manager in the database of its host', () => {
     expect(secretNames(await open())).toEqual(['db', 'mail'])
   })
 
+  it('starts while another replica takes the index of its first write, and trims it', async () => {
+    const { open, real } = setUp()
+    const running = await open()
+    const append = vi.fn(real.append).mockImplementationOnce(async (...call) => {
+      for (const name of ['db', 'mail']) {
+        await running.secrets.create({ name, value: 'heron' })
+        await running.secrets.remove(name)
+      }
+      return await real.append(...call)
+    })
+    const starting = await open({ store: { ...real, append } })
+    await starting.secrets.create({ name: 'web', value: 'egret' })
+    expect(secretNames(starting)).toEqual(['web'])
+  })
+
   it('stops if a lost eviction is covered by the snapshot of a new process', async () => {
     const { open, real, save, joinWorker } = setUp()
     let isCutOff = false
