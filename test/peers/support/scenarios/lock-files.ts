@@ -54,9 +54,7 @@ function disturbLocking(stage: Stage, logFolder: string): Disposable {
     if (!/LOCK|\/proc\//.test(call)) return
     trace.note(trace.withNamedIds(call))
     if (lacksSockets && call.startsWith('chmod')) throw systemError('EPERM')
-    // After this failure, release 0.14 forgets that it has inherited the lock. `inherited-lock.test.ts` has that case.
-    const removesBreakerLock = call === `unlink ${join(logFolder, 'LOCK.break')}`
-    if (dice.oneIn(25) && !removesBreakerLock) throw systemError(dice.pick(['ENOSPC', 'EIO']))
+    if (dice.oneIn(25)) throw systemError(dice.pick(['ENOSPC', 'EIO']))
     if (call.startsWith('open') && dice.oneIn(5)) plantLockFile(stage, join(logFolder, 'LOCK'))
   })
 }
