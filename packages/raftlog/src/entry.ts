@@ -22,14 +22,13 @@ export interface Snapshot extends Position {
  * which must fit in memory.
  */
 // Limit: what one command writes on disk, or in a journal's `store`. Beyond it: `ENTRY_TOO_LARGE`.
-// Listed under "The log".
 export const MAX_ENTRY_BYTES: number = 16 * 1024 * 1024
 
 /**
  * The maximum number of entries in one append, and in one frame (one write to disk). It limits how long a write can
  * delay other appends.
  */
-// Limit: entries of one append. Beyond it: `RangeError`. Listed under "A log of your own", for the lower parts.
+// Limit: entries of one append. Beyond it: `RangeError`.
 export const MAX_FRAME_ENTRIES = 1024
 
 /**
@@ -39,7 +38,7 @@ export const MAX_FRAME_ENTRIES = 1024
 export const GROUP_COMMIT_BYTES: number = 1024 * 1024
 
 /** The maximum size of a snapshot, in bytes. A snapshot is held in memory as one array. */
-// Limit: snapshot, which is in memory. Beyond it: `RangeError`. Listed under "A log of your own".
+// Limit: snapshot, which is in memory. Beyond it: `RangeError`.
 export const MAX_SNAPSHOT_BYTES: number = 1024 * 1024 * 1024
 
 /** The largest index, and the largest term, that the file format can store. */

@@ -3,7 +3,7 @@ import { draw } from './draw.ts'
 import { TokenError } from './errors.ts'
 import type { RandomSource } from './ports.ts'
 
-// The manual's table "ids":
+// Specification: ids
 // - form: 25 characters `0-9a-z`. They come from 17 random bytes whose top bit is set: in base 36 these have 27 digits,
 //   of which the first and the last are left out. The id above has the bytes `00 01 … 10`. A cluster id may have
 //   `FIPS.` before it; it is read and never made. Ids are public.

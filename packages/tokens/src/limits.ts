@@ -2,7 +2,7 @@
  * The maximum number of tokens in a registry, including invalid tokens that are not pruned yet. It allows one token for
  * each of 10,000 machines, and 50% more. The limit bounds the state in each manager and each snapshot.
  */
-// Limit: join tokens. Beyond it: `TOKEN_LIMIT`. Listed under "Members".
+// Limit: join tokens. Beyond it: `TOKEN_LIMIT`.
 export const MAX_TOKENS = 16_384
 
 /**
@@ -10,14 +10,12 @@ export const MAX_TOKENS = 16_384
  * expires needs an explicit `null`, so a mistyped number cannot create one.
  */
 // Limit: lifetime of a join token. Allowed: `MAX_TOKEN_TTL_MS`, or no limit. Beyond it: `LIFETIME_OUT_OF_RANGE`.
-// Listed under "Members".
 export const MAX_TOKEN_TTL_MS: number = 366 * 24 * 60 * 60 * 1000
 
 /**
  * The maximum number of uses of a join token. It is far above the size of any cluster. For unlimited uses, give `null`.
  */
 // Limit: uses of a join token. Allowed: `MAX_TOKEN_USES`, or no limit. Beyond it: `USES_OUT_OF_RANGE`.
-// Listed under "Members".
 export const MAX_TOKEN_USES = 1_000_000
 
 /**

@@ -8,7 +8,7 @@ import { TOKEN_SECRET_BYTES, type TokenSecret } from './token-secret.ts'
 // derivation. A registry's log stores the resulting hashes for as long as their tokens exist.
 const DOMAIN = new TextEncoder().encode('leastwise token secret 1\0')
 
-// The manual's table "hashes of the registry":
+// Specification: hashes of the registry
 // - token hash: SHA-256 of `leastwise token secret 1`, one zero byte, and the 16 bytes of the secret; here
 //   `5ae25a5cfad03aa91bbe6e41722201e1e8dc213a6aabb1a8cb274ffcddac8cec`
 // - public key hash: SHA-256 of the DER SubjectPublicKeyInfo of the joiner

@@ -9,7 +9,6 @@ export const METADATA_FILE_NAME_PATTERN = /^[\w.!~*'()%-]+\.json$/
 
 /** With this size, a publication fits into one request, and into one log entry in etcd. */
 // Limit: publication in the log of the managers, in gzip and Base64. Beyond it: `INPUT_TOO_LARGE`.
-// Listed under "Signed work".
 const MAX_STORED_PUBLICATION_BYTES: number = 768 * 1024
 
 /** A copy of `public` has the files of two publications, and a role's file may have 16 MiB. */

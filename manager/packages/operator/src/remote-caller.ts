@@ -16,10 +16,9 @@ import type { RemoteManager } from './remote-manager.ts'
 
 // A manager closes an operator's oldest connection when the operator has more than 64 connections. The sum of the next
 // two limits is below 64.
-// Limit: calls that a client sends at once. Beyond it: the others wait for their turn. Listed under "Node protocol".
+// Limit: calls that a client sends at once. Beyond it: the others wait for their turn.
 const MAX_CONCURRENT_CALLS = 12
 // Limit: waits and streams of a client that connects by address. Beyond it: `TOO_MANY_WAITS`.
-// Listed under "Connections to a manager".
 const MAX_CONCURRENT_WAITS_AND_STREAMS = 48
 
 /** Returns a function that runs at most `limit` jobs at once, in the order of their arrival. */

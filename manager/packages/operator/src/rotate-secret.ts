@@ -19,14 +19,6 @@ import {
 } from '@leastwise/contract'
 import type { SecretVersion } from '@leastwise/secrets/internal'
 
-// The manual's table "stopped rotations":
-// - does not get the value: repair its node, or remove the task
-// - is [held back](../operations/status.md), for example because the value does not fit its template: remove the cause
-//   or the task, or go back
-// - has the other value in a [variable](../guides/templates.md#secrets-in-variables): replace it by a new task, or
-//   restart its service
-// - has the value and does not say that it uses it, as a program without signal and `watch`: make sure that it does
-
 /** The calls that a secret rotation makes to a manager. The manager may run in this process or in another. */
 export interface SecretRotationCalls {
   /** Returns the versions, the newest first. */

@@ -13,7 +13,7 @@ import { sharedLog } from './shared-log-handle.ts'
 
 const DEFAULT_PREFIX = '/leastwise'
 // Limit: silence of etcd during an append. Allowed: `DEFAULT_PATIENCE_MS`, or `patienceMs`.
-// Beyond it: `APPEND_UNKNOWN`. Listed under "A log of your own".
+// Beyond it: `APPEND_UNKNOWN`.
 const DEFAULT_PATIENCE_MS = 20_000
 
 function partsOf(given: SharedLogParts): LogParts {

@@ -10,7 +10,6 @@ import { EtcdLogError } from './errors.ts'
 
 /** The size limit for all entries of one append. It leaves room for other data in etcd's request limit of 1.5 MiB. */
 // Limit: what one command of a manager writes, with etcd, PostgreSQL or a `store`. Beyond it: `ENTRY_TOO_LARGE`.
-// Listed under "The log".
 export const MAX_SHARED_APPEND_BYTES: number = 1024 * 1024
 
 /** Refuses entries that no frame can hold. */

@@ -5,23 +5,6 @@ import type { Server, Socket } from 'node:net'
 
 // The table lists each system and runtime, what works there, and how that was tested.
 
-// The manual's table "systems and runtimes":
-//   where | what works | how it was checked
-// - Linux, Node 20.19 to 26 | everything | the tests with peers on Node 22, all others on 24, and some also on 20 and
-//   26
-// - macOS | all but tmpfs and isolation; secret files only for development | on Linux without `/proc` and tmpfs; no
-//   real Mac
-// - Windows | nodes with function tasks; managers and journals for development | a test under Wine 8, where Node's
-//   `fetch` fails; real Windows was not tried
-// - Jest | managers, nodes, journals, the testbed | once with Jest 29 and 30; a test imitates its realm
-// - Yarn Plug'n'Play | managers, nodes, journals | once with Yarn 4
-// - TypeScript, `moduleResolution: node` | each entry point | a test
-// - Bun 1.5 and newer | the blocks, managers, nodes and journals; `tls.dispatcher` is refused | a test with Bun 1.5.0;
-//   journals once
-// - Deno 2.9 and newer | the blocks, managers, nodes and journals | a test with Deno 2.9.10; journals once
-// - workerd (Cloudflare Workers) | the pure calls, with the ports of the `/web` entry points | once with Miniflare 4
-// - `node --permission` | refused if it forbids `fsync` | once with Node 20, 22 and 26
-
 /**
  * Whether the process runs on Windows, which has no file modes, no sockets in directories, and no way to flush a
  * directory.

@@ -92,9 +92,6 @@ export const roleName = (role: Role): 'swarm-worker' | 'swarm-manager' => `swarm
 const WORKER = roleName('worker')
 const MANAGER = roleName('manager')
 
-// The manual's table "subject of a node":
-//   what | rule | otherwise
-// - node: subject | exactly one `O`, one `OU`, one `CN`, in this order | `PEER_SUBJECT_INVALID`
 /**
  * Reads the cluster, the role and the node id from the subject of a node's certificate. The subject must consist of
  * exactly one `O`, one `OU` and one `CN`, in this order.

@@ -36,7 +36,7 @@ export interface Crl {
  * The maximum number of entries in a CRL. This many entries of about 40 bytes fit into a DER length of three bytes. For
  * more entries, use the eviction lists.
  */
-// Limit: entries of a CRL. Beyond it: `CRL_TOO_LARGE`. Listed under "Certificates".
+// Limit: entries of a CRL. Beyond it: `CRL_TOO_LARGE`.
 export const MAX_CRL_ENTRIES = 250_000
 
 const CRL_NUMBER = '2.5.29.20'

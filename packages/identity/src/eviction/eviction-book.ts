@@ -48,7 +48,7 @@ export type EvictionEvent =
  * manager. The limit is several hundred times the evictions of a busy cluster in three months.
  */
 // Limit: evictions in the eviction list. Allowed: `MAX_EVICTIONS`; on a node twice as many.
-// Beyond it: `EVICTIONS_FULL`. Listed under "Members".
+// Beyond it: `EVICTIONS_FULL`.
 export const MAX_EVICTIONS: number = 2 ** 20
 
 /**

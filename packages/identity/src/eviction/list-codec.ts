@@ -60,7 +60,7 @@ export interface SignedParts {
  * The default lifetime of a signed eviction list, in milliseconds. It is one day, so that the managers can be down
  * overnight.
  */
-// Limit: age of the list of evictions that a node has. Beyond it: `EVICTIONS_STALE`. Listed under "Members".
+// Limit: age of the list of evictions that a node has. Beyond it: `EVICTIONS_STALE`.
 export const EVICTION_LIST_LIFETIME_MS = 86_400_000
 
 /**

@@ -26,14 +26,6 @@ import { CA_KEY_USAGE } from '../issuing/new-certificate.ts'
 import { CA_NAME, nodeDomain } from '../membership/node-names.ts'
 import type { TrustDomain } from '../spiffe/spiffe-id.ts'
 
-// The manual's table "certificate of an intermediate":
-// - subject: `O` = cluster id, `OU` = `swarm-issuer`, `CN` = id of the manager
-// - validity: 7 days; 1 hour to 30 days; never beyond the root
-// - key usage (critical): certificate and CRL signing
-// - extended key usage: TLS server and client
-// - basic constraints (critical): CA, path length 0
-// - name constraints (critical): DNS: `swarm-worker`, and `CLUSTER` or `ZONE.CLUSTER` for up to 16 zones. URI: the
-//   trust domain, or `invalid`. E-mail: `invalid`. No IP address
 /**
  * The organizational unit of an issuing intermediate. It is not a node role, so the certificate cannot serve as an
  * identity.

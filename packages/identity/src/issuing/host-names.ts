@@ -9,7 +9,7 @@ export type HostName =
   | { readonly kind: 'ip'; readonly value: Uint8Array<ArrayBuffer> }
 
 /** So many names of the greatest length still fit into a certificate that our parser reads. */
-// Limit: names in a host certificate. Beyond it: `TypeError`. Listed under "Certificates".
+// Limit: names in a host certificate. Beyond it: `TypeError`.
 const MAX_HOSTS = 32
 
 /** Docker and stock clients recognize a role or a node by its DNS name alone. Such a name ends in a role or an id. */

@@ -98,25 +98,6 @@ const NODE_ID_LENGTH = 25
 const SERIAL = encodeUnsigned(new Uint8Array(SERIAL_BYTES).fill(1))
 const SERIAL_AT = VERSION_3.length + SERIAL.length - SERIAL_BYTES
 
-// The manual's table "certificate of a node":
-// - version: 3
-// - serial number: 20 random bytes, the top bit off, the next one on
-// - signature: ECDSA with SHA-256, SHA-384 or SHA-512 under a P-256, P-384 or P-521 authority; RSA (PKCS #1 v1.5) with
-//   SHA-256; Ed25519, which Docker's engines refuse
-// - issuer: the subject of the authority, byte for byte
-// - not before: now less one hour, or less a quarter of the lifetime if that is less; whole seconds, rounded down
-// - not after: now and the lifetime: at least 1 hour, 90 days by default, never beyond the end of the issuer; whole
-//   seconds, rounded down
-// - subject: `O` = cluster id, `OU` = `swarm-worker` or `swarm-manager`, `CN` = node id; in this order, one each,
-//   printable strings
-// - public key: that of the request: P-256, P-384 or Ed25519
-// - key usage (critical): digital signature; for P-256 and P-384 also key encipherment
-// - extended key usage: server authentication, client authentication
-// - basic constraints (critical): no CA
-// - subject key identifier: first 160 bits of SHA-256 over the key bits (RFC 7093 section 2, method 1)
-// - authority key identifier: the subject key identifier of the authority
-// - subject alternative name: DNS names: the `OU` text, the node id, and for a manager `swarm-ca`. From an
-//   intermediate, or with a zone, the node id has [its domain](#the-certificate-of-an-intermediate) behind it
 /**
  * Pre-encodes the fields that all node certificates of one authority, role and cluster have in common.
  *

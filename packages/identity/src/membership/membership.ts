@@ -38,7 +38,7 @@ import { readStoredEvent } from './stored-event.ts'
  * The maximum number of nodes in a cluster. It limits how much data a leaked join token can make the managers store.
  * The design goal is 10,000 nodes.
  */
-// Limit: nodes. Beyond it: `MEMBERSHIP_FULL`. Listed under "Members", for the lower parts.
+// Limit: nodes. Beyond it: `MEMBERSHIP_FULL`.
 export const MAX_NODES = 65_536
 
 /**
@@ -52,7 +52,7 @@ export const MAX_INTERMEDIATE_LIFETIME_MS: number = 30 * 24 * 60 * 60 * 1000
  * Docker Swarm. For a manager, the affected certificates include those that it may have issued.
  */
 // Limit: time for which an eviction outlasts the last certificate. Allowed: at most `EVICTION_MARGIN_MS`.
-// Beyond it: it is forgotten. Listed under "Members", for the lower parts.
+// Beyond it: it is forgotten.
 export const EVICTION_MARGIN_MS = 604_800_000
 
 /**

@@ -86,7 +86,7 @@ export interface NodeRecord {
  * The maximum number of certificates that are recorded for one node. A node that renews between 50% and 80% of the
  * lifetime has at most two valid certificates. So a certificate that drops out of the record was replaced many times.
  */
-// Limit: certificates of a node that are not half over. Beyond it: `RENEWALS_TOO_MANY`. Listed under "Certificates".
+// Limit: certificates of a node that are not half over. Beyond it: `RENEWALS_TOO_MANY`.
 export const MAX_LIVE_CERTIFICATES = 16
 
 /** The record of a node that was removed from the cluster. */

@@ -5,7 +5,7 @@ import { concatBytes, equalBytes, isVerified, toBytes } from '@leastwise/base'
 import { signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
 
-// The manual's table "key links":
+// Specification: key links
 // - links: The links follow each other, the oldest first. A node keeps the last 16.
 // - link: Two fields, each behind a length of two bytes: a former public key of the node as SubjectPublicKeyInfo, and
 //   the signature by that key.
@@ -15,7 +15,6 @@ import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
 
 /** The maximum number of key links that a node keeps. */
 // Limit: renewals since a backup, after which a node returns by itself. Beyond it: it waits for `node approve`.
-// Listed under "Members".
 const MAX_KEY_LINKS = 16
 
 /** The node that a series of key links belongs to. */

@@ -52,13 +52,6 @@ export interface NodeProgress {
   readonly asks: number
 }
 
-// The manual's table "phases of a rotation":
-//   phase | nodes trust | certificates come from | `abort`
-// - `planned` | the old root | the old root | yes
-// - `cross-signed` | both | the old root | yes
-// - `reissuing` | both | the new root | yes; nodes that have renewed do it again (`reverting`)
-// - `finishing` | the new root | the new root | no: start another rotation
-// - `idle` | the new root | the new root |
 /**
  * The phase of a root rotation.
  *

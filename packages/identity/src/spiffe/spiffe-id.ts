@@ -17,10 +17,10 @@ export type TrustDomain = string & { readonly [trustDomain]: true }
  * The maximum length of a SPIFFE ID. Every implementation must support this length, and should not exceed it (SPIFFE-ID
  * section 2.3).
  */
-// Limit: SPIFFE ID. Beyond it: `SPIFFE_ID_MALFORMED`. Listed under "Certificates".
+// Limit: SPIFFE ID. Beyond it: `SPIFFE_ID_MALFORMED`.
 export const MAX_SPIFFE_ID_BYTES = 2048
 /** The maximum length of a trust domain's name, which is the limit for the host of a URI (SPIFFE-ID section 2.3). */
-// Limit: name of a trust domain. Beyond it: `TRUST_DOMAIN_MALFORMED`. Listed under "Certificates".
+// Limit: name of a trust domain. Beyond it: `TRUST_DOMAIN_MALFORMED`.
 export const MAX_TRUST_DOMAIN_BYTES = 255
 
 const SCHEME = 'spiffe://'

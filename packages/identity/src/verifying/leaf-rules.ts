@@ -30,11 +30,6 @@ function profileProblem(leaf: Certificate, { purposes = [], keyIdentifiers }: Pa
   return keyIdentifiers !== 'optional' && leaf.authorityKeyId === null ? 'has no authority key identifier' : null
 }
 
-// The manual's table "rules for leaves":
-//   what | rule | otherwise
-// - leaf: form | no CA; a key on its curve; digital signature and no certificate signing; extended usages not critical,
-//   without "any", with every purpose that is asked for; no name constraints | `PEER_PROFILE_INVALID`
-// - leaf: names | well-formed, no patterns; critical if the subject is empty, and only then | `PEER_NAMES_INVALID`
 /**
  * Checks the rules for a leaf certificate. It must not be a CA, and must have no unknown critical extension. Its key
  * usages must allow digital signatures and the `purposes` of `rules`. Its alternative names must be well-formed.

@@ -20,7 +20,7 @@ export function isPermitted(certificate: Certificate, constraints: NameConstrain
   return names.every((name) => isNamePermitted(name, constraints))
 }
 
-// The manual's table "name constraints":
+// Specification: name constraints
 //   kind | permitted | excluded
 // - DNS | the name itself or below it | the same, and a pattern that could be below it
 // - e-mail | the mailbox; any of a host; with a dot, of hosts below | the same in any case of letters, and a malformed

@@ -18,7 +18,6 @@ function orRefuse<Result>(code: 'CSR_KEY_UNSUPPORTED' | 'CSR_MALFORMED', message
 }
 
 // Limit: RSA key of a request to `openCa`. Allowed: 2,048 to 8,192 bits. Beyond it: `CSR_KEY_UNSUPPORTED`.
-// Listed under "Certificates", for the blocks.
 const UNSUPPORTED_KEY = 'has an unsupported key; make a plain RSA key of 2048 to 8192 bits with exponent 65537'
 const UNSUPPORTED_SIGNATURE =
   'has a signature algorithm that is not accepted; sign it with RSA PKCS #1 v1.5 and SHA-256, SHA-384 or SHA-512'

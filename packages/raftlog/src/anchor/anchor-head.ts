@@ -59,7 +59,7 @@ const isProper = (head: AnchorHead): boolean =>
   head.rings.length <= MAX_ANCHORED_RINGS &&
   head.rings.every((ring) => ring.length === RING_DIGEST_BYTES)
 
-// The manual's table "anchors":
+// Specification: anchors
 // - head: `LWAH` ‖ version(1) ‖ epoch(4) ‖ count(8) ‖ segment(8) ‖ bytes(8) ‖ index(8) ‖ term(8) ‖ tag of the last
 //   frame(16) ‖ number of rings(1), 1 to 4 ‖ SHA-256 of each key ring(32) ‖ length(1) cluster id ‖ length(1) log id
 /**

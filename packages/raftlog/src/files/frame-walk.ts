@@ -12,7 +12,7 @@ import type { CipherSuite } from '../ports.ts'
 import { byteWindow } from './byte-window.ts'
 import type { ProvenFile } from './log-context.ts'
 
-// The manual's table "good frames":
+// Specification: good frames
 // - intact, good: A head is _intact_ if its checksum matches. A frame is _good_ if its head is intact and has the
 //   generation of the file, and its body opens. No frame begins with a zero. An intact head with neither the generation
 //   of the file nor that of the older file below is refused.

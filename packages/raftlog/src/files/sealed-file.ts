@@ -17,7 +17,7 @@ import { createFileTail } from './file-tail.ts'
 import type { LogWriter } from './log-context.ts'
 import type { SpareFile } from './spare-files.ts'
 
-// The manual's table "writing of files":
+// Specification: writing of files
 // - new files: They are written under the temporary name, synced and renamed, and the directory is synced. So a segment
 //   always has its whole header, and a snapshot its whole content. Each opening for writing begins a new segment.
 // - zeros ahead: Up to 1 MiB of zeros can follow the frames of the last segment (this release writes 256 KiB). The next

@@ -6,7 +6,7 @@ import { temporaryName } from '../format/file-names.ts'
 import type { Segment } from './directory-scan.ts'
 import type { LogContext } from './log-context.ts'
 
-// The manual's table "writing of files":
+// Specification: writing of files
 // - spare files: A segment that is no longer needed can get its temporary name again. A later segment reuses it, unless
 //   it is being read or it is under another data key.
 // - unused bytes: Zeros and old content after the last frame are not part of the log. They are cut off before a further

@@ -52,7 +52,7 @@ function* heads(bytes: Uint8Array, from: number, suite: CipherSuite): Generator<
 
 const tail = (holds: Tail['holds'], tornBytes = 0): Tail => ({ holds, tornBytes })
 
-// The manual's table "end of the last segment":
+// Specification: end of the last segment
 //   segment | nothing was interrupted | a write was interrupted
 // - fresh | Only zeros follow | A broken frame follows. If its head is intact, it links to the tag before it, and only
 //   zeros follow the frame. No other intact head follows, and no more bytes than the largest frame has

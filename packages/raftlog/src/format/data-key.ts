@@ -26,7 +26,7 @@ export interface FileKeyContext {
 /** Generates a random data key (DEK) for encrypting a log. */
 export const createDek = (random: RandomSource): Uint8Array<ArrayBuffer> => random.bytes(DEK_BYTES)
 
-// The manual's table "keys of a log":
+// Specification: keys of a log
 // - id of a data key: the first 16 bytes of HKDF-SHA256 with the DEK as key, an empty salt, and the info
 //   `leastwise raftlog key id v1`
 // - file key: 32 bytes of HKDF-SHA256 with the DEK as key. The salt is the SHA-256 of the header without its tag and

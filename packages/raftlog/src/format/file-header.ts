@@ -3,7 +3,7 @@ import { RaftLogError, type RecordPlace } from '../errors.ts'
 import type { Aead, CipherSuite } from '../ports.ts'
 import { type FileKeyContext, KEY_ID_BYTES, SALT_BYTES } from './data-key.ts'
 
-// The manual's table "rules of a file header":
+// Specification: rules of a file header
 // - ids: Both ids have 1 to 64 visible ASCII characters.
 // - generation: It tells the frames of a file from those of the older file below. It is 0 in a fresh file, and the
 //   first 3 bytes of the salt in a reused one. A reader refuses the header of a reused file if the file is a snapshot,
@@ -99,7 +99,7 @@ export function isLogId(text: string): boolean {
 export const generationOf = ({ over, salt: [a = 0, b = 0, c = 0] }: Pick<FileHeader, 'over' | 'salt'>): number =>
   over === null ? 0 : (a << 16) | (b << 8) | c
 
-// The manual's table "versions of files":
+// Specification: versions of files
 //   version | file | written by | nonces of frames | samples in `test/vectors/raftlog`
 // - 1 | fresh | release 0.1 | counted | `0.1/`
 // - 2 | reused | release 0.1 | counted | `0.1/`
@@ -119,7 +119,7 @@ export const versionOf = ({ over, isCounted }: Pick<FileHeader, 'over' | 'isCoun
 export const fileKeyContext = (header: FileHeader, suite: CipherSuite): FileKeyContext =>
   header.isCounted === true ? header : { ...header, salt: suite.sha256(encodeUnsealed(header)) }
 
-// The manual's table "file header":
+// Specification: file header
 //   offset | bytes | field
 // - 0 | 4 | `LWLG`
 // - 4 | 1 | version

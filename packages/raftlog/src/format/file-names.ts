@@ -4,7 +4,7 @@ const NAME = /^(\d{20})\.(log|snap)$/
 const TEMPORARY = /^\d{20}\.(?:log|snap)\.(?:tmp|next)$/
 const NEXT = '.next'
 
-// The manual's table "names of files":
+// Specification: names of files
 // - 20 digits `.log`: a segment; the digits are its sequence, from 1
 // - 20 digits `.snap`: a snapshot; the digits are the last index that it covers
 // - either with `.tmp`: an unfinished or a spare file; removed on opening

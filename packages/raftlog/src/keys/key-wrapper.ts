@@ -75,7 +75,7 @@ export function unlockKeyId(key: Uint8Array, hash: Hash512): string {
   return id
 }
 
-// The manual's table "key wrappers":
+// Specification: key wrappers
 //   wrapper | id in the key ring | bytes
 // - unlock key | `unlock-` and 16 hex digits: the first 8 bytes of SHA-512 of `leastwise raftlog unlock key id v1` ‖
 //   unlock key | nonce(24) ‖ secretbox under the unlock key

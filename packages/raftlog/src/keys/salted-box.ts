@@ -4,7 +4,7 @@ import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox } from './secretbox.ts'
 /** A function that returns the SHA-512 digest of its input. */
 export type Hash512 = (data: Uint8Array) => Uint8Array
 
-// The manual's table "key wrappers":
+// Specification: key wrappers
 //   wrapper | id in the key ring | bytes
 // - derived from the unlock key | the same | `LWKU` ‖ version(1) ‖ salt(32) ‖ nonce(24) ‖ secretbox. Its key is SHA-512
 //   of `leastwise raftlog salted unlock key v1` ‖ unlock key ‖ salt, cut to 32 bytes

@@ -23,7 +23,7 @@ import { anchoredKeys, proveKeys, settleKeys } from './anchored-keys.ts'
 import { anchoredSegments } from './anchored-segments.ts'
 import { liveLog } from './live-log.ts'
 
-// The manual's table "changes of several files":
+// Specification: changes of several files
 // - snapshot: first its base segment is begun, then the snapshot is written. Then older snapshots, and segments before
 //   the base segment whose entries it covers, are removed or become spare files.
 // - installed snapshot: first a restart segment, then the snapshot. Then everything older is removed.

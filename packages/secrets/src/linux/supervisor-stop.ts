@@ -1,7 +1,7 @@
 // PM2 and systemd may stop a worker with a signal for each of its processes, in any order.
 
 // Limit: time between a supervisor's signals for a program and for its worker.
-// Beyond it: the task has failed by itself. Listed under "Secrets and tasks", for the blocks.
+// Beyond it: the task has failed by itself.
 export const SUPERVISOR_LAG_MS = 500
 
 /** A shell, and many programs, turn the two signals into the two exit codes. */

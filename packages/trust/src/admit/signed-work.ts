@@ -18,12 +18,6 @@ export interface NamedStatement {
   readonly statement: Statement
 }
 
-// The manual's table "signed work":
-//   work | signed as | a task matches when
-// - a program | `{ command }` | its command and arguments are the same, word for word
-// - a program with its files | `{ command, files }`: SHA-256 by path | the node has these files
-// - a function | `{ handler }` | it names that handler, with any `spec`
-// - an image | `{ image: 'NAME:TAG' }`, with or without `command` | it asks for that tag or digest, with that command
 /**
  * Indexes of the work in a repository. They only help to find candidates: who has signed each, and whether that
  * satisfies the policy, is checked for each task.

@@ -28,7 +28,7 @@ export interface KeptSignature {
 /** The member of a target's `custom` that lists the signatures which the target has replaced. Release 0.3 ignores it. */
 const REPLACES_MEMBER = 'leastwise.replaces'
 // Limit: times that an image can be signed anew before a copy of a service cannot restart with its own.
-// Beyond it: `TASK_UNTRUSTED`. Listed under "Signed work".
+// Beyond it: `TASK_UNTRUSTED`.
 const MAX_REPLACED_SIGNATURES = 64
 const SIGNATURE_ID_CHARS = 32
 

@@ -18,13 +18,12 @@ export const NO_HELD_VALUES: HeldValues = { list: () => [], minBytes: 1 }
 
 // A short value occurs by chance. A task could also print all short texts, and see which of them is masked.
 // Limit: a value that is masked in a task that does not have it. Allowed: at least `MIN_BYTES`. Beyond it: it is shown.
-// Listed under "Secrets and tasks".
 const MIN_BYTES = 8
 // Limit: a value that is masked in the error of a function that does not have it.
-// Allowed: at least `FUNCTION_ERROR_MIN_BYTES`. Beyond it: it is shown. Listed under "Secrets and tasks".
+// Allowed: at least `FUNCTION_ERROR_MIN_BYTES`. Beyond it: it is shown.
 const FUNCTION_ERROR_MIN_BYTES = 4
 // Limit: a value that is masked in a task that does not have it, on a node with a reader key.
-// Allowed: at least `READER_NODE_MIN_BYTES`. Beyond it: it is shown. Listed under "Secrets and tasks".
+// Allowed: at least `READER_NODE_MIN_BYTES`. Beyond it: it is shown.
 const READER_NODE_MIN_BYTES = 16
 
 interface MaskedTask {

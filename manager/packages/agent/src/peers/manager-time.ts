@@ -6,7 +6,6 @@ import { type HeldTicket, isTimeTicket, type SignerClock } from '@leastwise/peer
 /** How long a node that has just started waits for the manager's time. */
 const MANAGER_TIME_TIMEOUT_MS = 5000
 // Limit: wait of the first `http.fetch` for a silent manager's time. Beyond it: the node's clock is used.
-// Listed under "Proofs of requests".
 const FIRST_FETCH_TIMEOUT_MS = 1000
 /** After this many failed attempts to reach a manager, a node that has just started signs by its own clock. */
 const MAX_AWAITED_ATTEMPTS = 3

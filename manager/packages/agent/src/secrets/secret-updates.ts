@@ -4,14 +4,6 @@ import type { SecretReporter } from './secret-reports.ts'
 import type { SecretUseTracker } from './secret-uptake.ts'
 import type { TaskSecrets, VersionsBySecretId, WipeReplacedFiles } from './task-secrets.ts'
 
-// The manual's table "new values for programs":
-// - reads the file each time: needs nothing more
-// - reloads by a signal: `task run --secret-signal HUP`, or `secretSignal: 'SIGHUP'`. It has to open the file again, by
-//   any path
-// - watches files: `inotify` on `/run/secrets` tells at once. A watch on a single file, or on `$LEASTWISE_SECRETS_DIR`,
-//   tells after two seconds
-// - function in Node: `for await (const value of task.secrets.watch('db')) …` gives the value now and after each change
-
 /** How long replaced secret files are kept, so that a program can finish reading the files that it has open. */
 const REPLACED_FILES_RETENTION_MS = 2_000
 /**

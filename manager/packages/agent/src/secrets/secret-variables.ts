@@ -25,7 +25,7 @@ export interface SecretEnvOptions extends Abortable {
 }
 
 /** The result must fit into one message between the processes of a node, even if JSON escapes each byte. */
-// Limit: values of one `secrets.env` together. Beyond it: `INPUT_TOO_LARGE`. Listed under "Secrets and tasks".
+// Limit: values of one `secrets.env` together. Beyond it: `INPUT_TOO_LARGE`.
 const MAX_ENV_BYTES = 1024 * 1024
 
 const PREFIX_PATTERN = /^[\w.-]{0,63}$/

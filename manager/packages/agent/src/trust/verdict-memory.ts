@@ -30,10 +30,8 @@ export interface VerdictMemory {
 const FILE_NAME = 'verified-images.json'
 const FILE_VERSION = 1
 // Limit: versions of one service whose signatures a worker remembers. Beyond it: the oldest is forgotten.
-// Listed under "Signed work".
 const MAX_VERDICTS_PER_SERVICE = 3
 // Limit: versions of all services whose signatures a worker remembers. Beyond it: the oldest is forgotten.
-// Listed under "Signed work".
 const MAX_VERDICTS = 1000
 
 /** A missing or damaged file counts as empty. The worker then runs only what is signed now. */

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { ClusterError, decodeText, errorCodeOf } from '@leastwise/contract'
 
 /** A join waits 30 seconds for a JWT. */
-// Limit: time of `--jwt-command`. Beyond it: `JOIN_JWT_UNUSABLE`. Listed under "Join rules".
+// Limit: time of `--jwt-command`. Beyond it: `JOIN_JWT_UNUSABLE`.
 const COMMAND_TIMEOUT_MS = 25_000
 const MAX_OUTPUT_BYTES = 65_536
 /** A process that the command has left behind may keep the pipe open. So the output ends this long after the command. */

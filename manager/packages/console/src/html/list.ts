@@ -2,12 +2,11 @@ import type { ViewContext } from '../view.ts'
 import { formatNumber } from './format.ts'
 import { type Content, html, type Markup } from './markup.ts'
 
-// Limit: rows of a page's main list. Beyond it: the others are on the next pages. Listed under "Console".
+// Limit: rows of a page's main list. Beyond it: the others are on the next pages.
 const MAIN_PAGE_SIZE = 50
 // Limit: rows of a list that is not the main list of its page. Beyond it: the others are on the next pages.
-// Listed under "Console".
 const OTHER_PAGE_SIZE = 20
-// Limit: search text. Allowed: `MAX_SEARCH_CHARS` characters. Beyond it: the rest is ignored. Listed under "Console".
+// Limit: search text. Allowed: `MAX_SEARCH_CHARS` characters. Beyond it: the rest is ignored.
 const MAX_SEARCH_CHARS = 200
 /** A shorter word would match random ids. */
 const MIN_ID_PREFIX_CHARS = 4

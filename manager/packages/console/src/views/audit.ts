@@ -6,10 +6,8 @@ import type { AuditRecord, AuditTarget } from '../ports.ts'
 import type { View, ViewContext } from '../view.ts'
 
 // Limit: audit records that one search looks through. Beyond it: a link leads to the older ones.
-// Listed under "Console".
 const MAX_RECORDS = 2000
 // Limit: targets that are shown for one audit record. Beyond it: a search shows those that match.
-// Listed under "Console".
 const MAX_SHOWN_TARGETS = 5
 
 const SECTIONS: ReadonlyMap<string, ItemSection> = new Map([

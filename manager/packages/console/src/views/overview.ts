@@ -10,7 +10,7 @@ import { hasFailed } from './tasks.ts'
 import { isLive } from './tokens.ts'
 import { groupByZone, zoneLink } from './zones.ts'
 
-// Limit: zones in the overview. Beyond it: those with the most absent workers are shown. Listed under "Console".
+// Limit: zones in the overview. Beyond it: those with the most absent workers are shown.
 const MAX_ZONES = 12
 
 const isReady = ({ state }: Node): boolean => state === 'ready'

@@ -25,9 +25,9 @@ import { describeCondition, renderProblems } from './problems.ts'
 import { listRestrictions } from './secrets.ts'
 import { formatZone, groupByZone, zoneLink, zoneOf } from './zones.ts'
 
-// Limit: zones in the picture of a secret. Beyond it: the list of readers has all. Listed under "Console".
+// Limit: zones in the picture of a secret. Beyond it: the list of readers has all.
 const MAX_ZONES = 24
-// Limit: nodes of each zone in the picture of a secret. Beyond it: the list of readers has all. Listed under "Console".
+// Limit: nodes of each zone in the picture of a secret. Beyond it: the list of readers has all.
 const MAX_NODES_PER_ZONE = 12
 
 /** Returns the versions that each node has reported, for its tasks or by a grant. */

@@ -9,11 +9,11 @@ import {
   type OperationHandlerInput,
 } from './operation.ts'
 
-// Limit: request of an operator. Beyond it: `INPUT_TOO_LARGE`. Listed under "Connections to a manager".
+// Limit: request of an operator. Beyond it: `INPUT_TOO_LARGE`.
 export const MAX_BODY_BYTES: number = 1024 * 1024
 
 /** It has room for the 16 MiB that one command may write, also in UTF-16. */
-// Limit: file of one `secret import`. Beyond it: `INPUT_TOO_LARGE`. Listed under "Secrets and tasks".
+// Limit: file of one `secret import`. Beyond it: `INPUT_TOO_LARGE`.
 export const MAX_ENV_FILE_BYTES: number = 32 * 1024 * 1024
 
 /** Returns the size limit for the body of an operation's request. */

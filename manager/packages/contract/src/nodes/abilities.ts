@@ -12,7 +12,7 @@ export const NODE_VERSION_LABEL = 'leastwise.version'
 /** The internal name of the task function that the application registered without a name. */
 export const UNNAMED_HANDLER = ''
 
-// Limit: name of a function. Allowed: 64 characters. Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
+// Limit: name of a function. Allowed: 64 characters. Beyond it: `TASK_INVALID`.
 const HANDLER_NAME_PATTERN = /^[A-Za-z0-9][\w.:/-]{0,63}$/
 
 export const isHandlerName = (name: string): boolean => HANDLER_NAME_PATTERN.test(name)
@@ -23,7 +23,6 @@ export const HANDLER_NAME_RULE = '1 to 64 letters, digits and _ . : / -, with a 
 /** The limit on the total length of a node's function names. All names must fit into one label. */
 // Limit: names of a node's functions.
 // Allowed: `MAX_HANDLER_NAMES_CHARS` characters in all, and each name counts 2 more. Beyond it: `RangeError`.
-// Listed under "Secrets and tasks".
 export const MAX_HANDLER_NAMES_CHARS = 4000
 
 /**

@@ -13,12 +13,12 @@ export const NO_LABELS: NodeLabels = Object.freeze({})
 export const NODE_LABELS_GENERATION = 4
 
 // Limit: key of a node's label. Allowed: 1 to 128 letters, digits and `_ . / -`, with a letter or digit first.
-// Beyond it: `USAGE`. Listed under "Members".
+// Beyond it: `USAGE`.
 const LABEL_KEY_PATTERN = /^[A-Za-z0-9][\w./-]{0,127}$/
-// Limit: labels of a node. Beyond it: `USAGE`. Listed under "Members".
+// Limit: labels of a node. Beyond it: `USAGE`.
 const MAX_NODE_LABELS = 32
 /** With this limit, the labels of a node take about as much room as its certificate. */
-// Limit: keys and values of a node's labels together. Beyond it: `USAGE`. Listed under "Members".
+// Limit: keys and values of a node's labels together. Beyond it: `USAGE`.
 const MAX_NODE_LABELS_BYTES = 2048
 
 /**

@@ -25,7 +25,7 @@ export const valueIdForNodeReader = (readerId: string, secretId: string): string
  * The maximum number of secrets that one node may read without a task. One log entry records that a node has stopped
  * reading all of its secrets, so this maximum limits the size of that entry.
  */
-// Limit: secrets that one node reads without a task. Beyond it: `NODE_FULL`. Listed under "Secrets and tasks".
+// Limit: secrets that one node reads without a task. Beyond it: `NODE_FULL`.
 export const MAX_SECRETS_READ_WITHOUT_TASK = 500
 
 /** The label that holds the time at which a granted value expires, in epoch milliseconds. Release 0.6 omits it. */

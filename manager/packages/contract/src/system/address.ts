@@ -63,7 +63,6 @@ export function formatAddress(address: Address): string {
 }
 
 // Limit: length of a manager's URL. Allowed: `MAX_URL_CHARS` characters. Beyond it: `ADDRESS_INVALID`.
-// Listed under "Connections to a manager".
 const MAX_URL_CHARS = 255
 
 /**

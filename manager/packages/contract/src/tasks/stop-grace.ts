@@ -7,7 +7,7 @@ export const DEFAULT_STOP_GRACE_MS = 10_000
  * The longest grace period. Workers also enforce this limit, so that a manager cannot prevent a worker from stopping.
  */
 // Limit: grace period of a task that is stopped. Allowed: 10 seconds, or `task run --stop-grace` up to 1 hour.
-// Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
+// Beyond it: `TASK_INVALID`.
 export const MAX_STOP_GRACE_MS = 3_600_000
 
 /** A program or a function that can be stopped. */

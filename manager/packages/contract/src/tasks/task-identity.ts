@@ -49,16 +49,16 @@ const MINUTE_MS = 60_000
 const JWT_LIFETIME_MS = 10 * MINUTE_MS
 const CERTIFICATE_LIFETIME_MS = 60 * MINUTE_MS
 // Limit: lifetime of a task's JWT or certificate. Allowed: 1 minute to 24 hours; 10 minutes and 1 hour unless set.
-// Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
+// Beyond it: `TASK_INVALID`.
 const MAX_LIFETIME_MS = 24 * 60 * MINUTE_MS
-// Limit: JWTs of a task. Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
+// Limit: JWTs of a task. Beyond it: `TASK_INVALID`.
 const MAX_JWTS_PER_TASK = 16
 const MAX_UID = 2 ** 32 - 2
 /**
  * Matches a valid JWT audience. The word `certificate` is excluded, because the permissions of a signed task use that
  * word for the task's certificate.
  */
-// Limit: audience of a JWT. Allowed: 512 characters. Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
+// Limit: audience of a JWT. Allowed: 512 characters. Beyond it: `TASK_INVALID`.
 const AUDIENCE_PATTERN = /^(?!certificate$)[!-~]{1,512}$/
 
 const isWholeNumber = (value: unknown, least: number, most: number): value is number =>

@@ -10,10 +10,8 @@ import { type CheckedSocket, IDENTIFY_EVENT, type RequestPeer } from '@leastwise
 import type { ServingManager } from '../startup/serving.ts'
 
 // Limit: wait of `nodeOf` for the first sign of an agent. Beyond it: the result is `null`.
-// Listed under "Connections to a manager".
 const FIRST_SIGN_MS = 3000
 // Limit: wait of `nodeOf` for the certificate of an agent. Beyond it: the result is `null`.
-// Listed under "Connections to a manager".
 const HANDSHAKE_MS = 20_000
 const ASK_INTERVAL_MS = 500
 /** A node whose handshakes fail this often in one call has no better certificate. */

@@ -4,20 +4,6 @@ import type { KeyWrapper } from '@leastwise/identity/internal'
 import type { KeyFile, KeyFileContent } from '@leastwise/identity/node/internal'
 import type { KeyStore } from '@leastwise/raftlog/internal'
 
-// The manual's table "all keys":
-//   key | is for | kept in | replaced
-// - unlock key | the keys of one manager | nothing: the operator has it | by `autolock rotate`
-// - node key | TLS and requests of one node | key file of the node; a manager's is encrypted under its unlock key | at
-//   each renewal of the certificate
-// - data key | the log | key ring of the manager, encrypted under its unlock key | by `autolock on` and `rotate`
-// - data key in etcd | the shared log | etcd, encrypted for each manager's box key | when a manager is removed
-// - box key | the data key in etcd | key file of the manager | by `autolock on` and `rotate`
-// - root key | certificates | log, [HSM](../operations/hsm.md), file, or [external
-//   CA](../operations/external-ca.md) | by a [root rotation](../operations/root-rotation.md)
-// - issuing key | certificates of workers | key file of the manager | with each
-//   [intermediate](../operations/intermediates.md)
-// - join token | letting a machine join | nothing: the operator has it; the log has a hash | by `token rotate`
-
 /** The name of the key file entry that holds the log's encrypted data keys. */
 export const LOG_KEYRING_NAME = 'raftlog'
 

@@ -15,11 +15,10 @@ export interface JoinRefusalReporter {
 
 const REFUSAL_EVENT_INTERVAL_MS = 10_000
 // Limit: different events `join-refused` in 10 seconds, for each rule and reason. Beyond it: further ones are dropped.
-// Listed under "Join rules".
 const MAX_REFUSAL_EVENTS_PER_INTERVAL = 16
 /** The limit for `issuer`. It is the only reason whose message a caller without a valid JWT or token can vary. */
 // Limit: different events `join-refused` in 10 seconds, for each rule, with the reason `issuer`.
-// Beyond it: further ones are dropped. Listed under "Join rules".
+// Beyond it: further ones are dropped.
 const MAX_FOREIGN_ISSUER_EVENTS_PER_INTERVAL = 2
 
 const eventLimitOf = (reason: JoinRefusalReason): number =>

@@ -28,7 +28,7 @@ import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 import { restoreMaskedValues } from './rights/returned-masks.ts'
 
-// Limit: audiences of a granted identity. Beyond it: `USAGE`. Listed under "Secrets and tasks".
+// Limit: audiences of a granted identity. Beyond it: `USAGE`.
 const MAX_AUDIENCES = 16
 
 const parseGrantName = ({ service, zone }: IdentityGrant) => ({ service: parseService(service), zone: parseZone(zone) })

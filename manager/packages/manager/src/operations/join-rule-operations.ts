@@ -36,7 +36,7 @@ import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 import { listMadeBy, planMakerRecord } from './rights/made-credentials.ts'
 
-// Limit: rules. Beyond it: `USAGE`. Listed under "Join rules".
+// Limit: rules. Beyond it: `USAGE`.
 const MAX_JOIN_RULES = 256
 
 const OPEN_RULE_WARNING =

@@ -6,7 +6,6 @@ import type { Call } from './caller-check.ts'
 import { isRecorded } from './caller-store.ts'
 
 // Limit: wait for the record of a call that changes nothing in the log. Beyond it: the call goes on.
-// Listed under "Audit trail".
 const RECORD_TIMEOUT_MS = 2000
 
 /**

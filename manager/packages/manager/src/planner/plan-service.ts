@@ -9,7 +9,7 @@ const BASE_RESTART_PAUSE_MS = 1000
  * this long. So a copy that keeps failing starts about once in this period, regardless of how long each task runs.
  */
 // Limit: pause before a copy of a service starts again.
-// Allowed: none, then 1 second, doubled up to `MAX_RESTART_PAUSE_MS`. Beyond it: -. Listed under "Secrets and tasks".
+// Allowed: none, then 1 second, doubled up to `MAX_RESTART_PAUSE_MS`. Beyond it: -.
 const MAX_RESTART_PAUSE_MS = 300_000
 /** The maximum number of failures that are counted. This number is enough to reach the longest restart pause. */
 const MAX_COUNTED_FAILURES = 12

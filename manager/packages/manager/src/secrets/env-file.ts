@@ -12,7 +12,7 @@ export interface EnvEntry {
   readonly isCut: boolean
 }
 
-// Limit: variables in one `secret import`. Beyond it: `INPUT_TOO_LARGE`. Listed under "Secrets and tasks".
+// Limit: variables in one `secret import`. Beyond it: `INPUT_TOO_LARGE`.
 export const MAX_IMPORTED_SECRETS = 1000
 
 export const tooManyVariablesError = (): ClusterError =>

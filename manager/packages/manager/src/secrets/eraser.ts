@@ -3,14 +3,6 @@ import { ClusterError, createJob, errorCodeOf } from '@leastwise/contract'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { SecretEraser } from '../ports/eraser.ts'
 
-// The manual's table "erasure of values":
-// - `secret retire db 2`, the end of a rotation: before the command answers
-// - `secret rm`, `secret create --replace`, `secret update --keep N`: before the command answers, except in a long
-//   series
-// - an update that pushes out the oldest former value, the end of a task with a value of its own from a source: after
-//   about 30 seconds
-// - the expiry of a former value: within an hour
-
 /**
  * Secret values that are removed within this time are erased from the log together, unless a caller waits for the
  * erasure.

@@ -3,7 +3,6 @@ import { isReportableName } from './reportable-name.ts'
 
 const REFUSAL_EVENT_INTERVAL_MS = 10_000
 // Limit: different events `secret-refused` in 10 seconds, for each node. Beyond it: further ones are dropped.
-// Listed under "Audit trail".
 const MAX_REFUSAL_EVENTS_PER_NODE = 16
 
 /**

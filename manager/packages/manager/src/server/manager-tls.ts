@@ -32,7 +32,7 @@ export interface ManagerTls extends Pick<InternalServiceTls, 'end' | 'recheck' |
 }
 
 // Limit: wait of a manager's proofs for the renewal of its expired certificate.
-// Beyond it: the expired certificate is used. Listed under "Proofs of requests".
+// Beyond it: the expired certificate is used.
 const RENEWAL_TIMEOUT_MS = 5000
 
 const defineLabels = createGetterDefiner('labels')

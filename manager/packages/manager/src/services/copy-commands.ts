@@ -9,7 +9,6 @@ import { buildEndUpdateCommands, toStopUpdateCommand } from './service-versions.
  * failing does not fill the task history.
  */
 // Limit: ended tasks that are remembered for each copy of a service. Beyond it: the oldest is removed.
-// Listed under "Secrets and tasks".
 const MAX_ENDED_TASKS_PER_COPY = 3
 const MAX_TASK_END_REASON_CHARS = 500
 

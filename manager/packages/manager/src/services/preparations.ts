@@ -15,7 +15,7 @@ import { buildTaskRemovalCommands, toSetCopyCommand } from './copy-commands.ts'
 import { hasOlderServiceManager, toSetServiceCommand } from './service-versions.ts'
 
 // Limit: pause before a node that failed to prepare a copy of a service is asked again. Allowed: 1 minute.
-// Beyond it: -. Listed under "Secrets and tasks".
+// Beyond it: -.
 const PREPARATION_RETRY_PAUSE_MS = 60_000
 /** The most preparations that a copy remembers. So at most this many nodes are tried in one pause. */
 const MAX_PREPARATIONS_PER_COPY = 3

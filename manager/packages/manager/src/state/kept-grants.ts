@@ -6,10 +6,8 @@ import { indexEntriesOf, KEPT_GRANTS_GENERATION, type KeptGrants } from './parts
 import { type JoinRuleNode, joinRuleNodeOf } from './parts/identity/join-rules.ts'
 
 // Limit: time for which a removed node's grants are kept for its successor. Beyond it: the successor gets none.
-// Listed under "Join rules".
 const KEPT_GRANTS_MS = 604_800_000
 // Limit: removed nodes whose grants are kept. Beyond it: the successor of a further node gets none.
-// Listed under "Join rules".
 const MAX_KEPT_GRANTS = 10_000
 
 /** The rule's time is part of the hash, so a rule that was removed and created again passes on no grant. */

@@ -9,7 +9,6 @@ import { listNodeReaderRecords, listValidVersionsPossiblySent } from './parts/se
  * receipts is limited, so a node that keeps restarting would otherwise displace all other receipts.
  */
 // Limit: starts of a node with receipts for the same version of a granted secret. Beyond it: later starts get none.
-// Listed under "Secrets and tasks".
 const MAX_NODE_STARTS_WITH_RECEIPTS = 10
 
 /**

@@ -4,7 +4,7 @@ import { ClusterError } from '@leastwise/contract'
  * The size limit for all secrets and tasks in the log. A snapshot can hold 1 GiB. The remaining space is for nodes,
  * certificates, tokens and evictions.
  */
-// Limit: all secrets and tasks, as the log holds them. Beyond it: `CLUSTER_FULL`. Listed under "Secrets and tasks".
+// Limit: all secrets and tasks, as the log holds them. Beyond it: `CLUSTER_FULL`.
 export const MAX_STORED_BYTES: number = 640 * 1024 * 1024
 
 export const jsonByteLength = (value: unknown): number => Buffer.byteLength(JSON.stringify(value))

@@ -4,7 +4,7 @@ import { taskKeyInUseError } from '../state/parts/decide-tasks.ts'
 import { findTaskByKey, type TaskIdempotencyKey, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
 import type { ParsedTask } from './parse-task.ts'
 
-// Limit: `key` of a task. Allowed: 256 characters. Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
+// Limit: `key` of a task. Allowed: 256 characters. Beyond it: `TASK_INVALID`.
 const IDEMPOTENCY_KEY_PATTERN = /^\P{C}{1,256}$/u
 
 /** Sorts the properties of each object, so that their order does not change the digest. */

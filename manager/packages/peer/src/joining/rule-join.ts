@@ -1,7 +1,7 @@
 import { toTerminalSafeJson } from '@leastwise/contract'
 import { parseJoinToken, TokenError } from '@leastwise/tokens/internal'
 
-// Limit: a JWT of a joining worker. Beyond it: `JOIN_JWT_UNUSABLE`. Listed under "Join rules".
+// Limit: a JWT of a joining worker. Beyond it: `JOIN_JWT_UNUSABLE`.
 export const MAX_JOIN_JWT_BYTES = 16_384
 
 export const JOIN_RULE_NAME_PATTERN = /^[a-z\d][a-z\d-]{0,39}$/

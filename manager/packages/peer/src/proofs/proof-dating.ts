@@ -78,7 +78,6 @@ const MAX_DRIFT = 0.0002
 const MAX_BLIND_READING_AGE_MS = 300_000
 /** A request is repeated once for each verifier, because a balancer may give the repetition to another replica. */
 // Limit: replicas for which `http.fetch` repeats one request. Beyond it: the response is returned.
-// Listed under "Formats".
 const MAX_REPEATS = 4
 const MAX_REMEMBERED_ORIGINS = 1000
 /** With these statuses an application says that it has not acted on a request. */

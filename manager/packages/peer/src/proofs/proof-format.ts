@@ -25,7 +25,7 @@ const PROOF_ALGORITHM = 'ES256'
  * The size limit of a request proof. The proof must fit into one HTTP header line, which nginx limits to 8 KiB by
  * default.
  */
-// Limit: characters of a proof. Beyond it: `PROOF_TOO_LARGE`. Listed under "Proofs of requests".
+// Limit: characters of a proof. Beyond it: `PROOF_TOO_LARGE`.
 const MAX_PROOF_CHARS = 8000
 /** The longest chain in a proof: a leaf, two intermediates and the root. */
 const MAX_PROOF_CHAIN_LENGTH = 4
@@ -58,7 +58,7 @@ export interface ProofClaims {
 /** A time ticket of a verifier, and the milliseconds from its arrival at the signer to the signing. */
 export type TicketDate = readonly [ticket: string, sinceMs: number]
 
-// Limit: time tickets in a proof. Beyond it: the oldest is dropped. Listed under "Formats".
+// Limit: time tickets in a proof. Beyond it: the oldest is dropped.
 export const MAX_PROOF_TICKETS = 12
 
 export const EMPTY_CONTENT_DIGEST = hash('sha256', '', 'base64url')

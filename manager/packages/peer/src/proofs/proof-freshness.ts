@@ -3,15 +3,14 @@ import { ClusterError } from '@leastwise/contract'
 import { EMPTY_CONTENT_DIGEST, type ProofClaims } from './proof-format.ts'
 import { createReplayGuard, PROOF_LIFETIME_MS, type ProofUse, replayedProofError } from './replay-guard.ts'
 
-// Limit: time by which a proof is dated ahead. Beyond it: `PROOF_EXPIRED`. Listed under "Proofs of requests".
+// Limit: time by which a proof is dated ahead. Beyond it: `PROOF_EXPIRED`.
 export const MAX_CLOCK_AHEAD_MS = 5000
 /** A proxy such as nginx receives a whole upload before it passes the request on. The proof ages in that time. */
 // Limit: age of a proof for a request with a body. Allowed: `MAX_UPLOAD_AGE_MS` unless lowered.
-// Beyond it: `PROOF_EXPIRED`. Listed under "Proofs of requests".
+// Beyond it: `PROOF_EXPIRED`.
 export const MAX_UPLOAD_AGE_MS = 900_000
 
 // Limit: step back of a verifier's clock for which it remembers used proofs. Beyond it: `PROOF_REPLAYED`.
-// Listed under "Formats".
 export const MAX_REMEMBERED_STEP_MS = 900_000
 
 const METHODS_WITH_BODY: ReadonlySet<string> = new Set(['PATCH', 'POST', 'PUT'])

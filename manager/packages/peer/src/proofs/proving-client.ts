@@ -26,7 +26,7 @@ export interface SigningHttpClientOptions {
   readonly beforeSigning?: () => Promise<void> | null
 }
 
-// Limit: redirects that `http.fetch` follows. Beyond it: `TypeError`, as in `fetch`. Listed under "Proofs of requests".
+// Limit: redirects that `http.fetch` follows. Beyond it: `TypeError`, as in `fetch`.
 const MAX_REDIRECTS = 20
 
 /** By RFC 9110, these methods change nothing at the server. */

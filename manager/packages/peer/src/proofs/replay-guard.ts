@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
 
-// Limit: age of a proof. Beyond it: `PROOF_EXPIRED`. Listed under "Proofs of requests".
+// Limit: age of a proof. Beyond it: `PROOF_EXPIRED`.
 export const PROOF_LIFETIME_MS = 60_000
 
 /** The use of one proof. `madeAt` is in epoch milliseconds. */

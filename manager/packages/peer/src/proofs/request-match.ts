@@ -6,7 +6,7 @@ import { normalizeEncoding, splitTarget, toCanonicalPath, toCanonicalQuery } fro
 import type { VerifiedSigner } from './proven-signers.ts'
 
 // Limit: bytes of a body that `peerOf` reads. Allowed: `DEFAULT_MAX_BODY_BYTES` unless set.
-// Beyond it: `PROOF_BODY_UNCHECKED`. Listed under "Proofs of requests".
+// Beyond it: `PROOF_BODY_UNCHECKED`.
 const DEFAULT_MAX_BODY_BYTES = 1_048_576
 
 /** A request whose proof was accepted. */

@@ -5,12 +5,12 @@ import { type CheckedSocket, onOwnEvent } from './event-socket.ts'
 /** Has the number of a stream, and then bytes, `open`, `more` or `close`. */
 const STREAM_EVENT = 'leastwise:stream'
 
-// Limit: streams on one socket of socket.io. Beyond it: the oldest stream is closed. Listed under "Node protocol".
+// Limit: streams on one socket of socket.io. Beyond it: the oldest stream is closed.
 const MAX_STREAMS = 16
-// Limit: one message of a stream on socket.io. Beyond it: the stream is closed. Listed under "Node protocol".
+// Limit: one message of a stream on socket.io. Beyond it: the stream is closed.
 const MAX_MESSAGE_BYTES = 32_768
 /** socket.io has no flow control. So a receiver sends `more` each time it has read half of this number. */
-// Limit: unread messages of a stream on socket.io. Beyond it: the stream is closed. Listed under "Node protocol".
+// Limit: unread messages of a stream on socket.io. Beyond it: the stream is closed.
 const WINDOW = 16
 
 /** One of the streams on a socket. */

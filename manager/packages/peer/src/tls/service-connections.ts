@@ -15,18 +15,6 @@ import {
 import { underlyingSocketOf } from '../private-fields.ts'
 import { createEndlessStreams } from './endless-streams.ts'
 
-// The manual's table "ends of connections":
-// - either side renews its certificate: drain
-// - a [planned root rotation](../operations/root-rotation.md): drain
-// - a certificate of either side expires within 10 minutes: drain
-// - a certificate of either side has expired: are cut
-// - the peer is evicted, is found duplicated or changes its role, or autolock withdraws its key: are cut at once, with
-//   the event `peer-refused`
-// - an exposed root leaves: are cut at once, with the event `peer-refused`
-// - this node is evicted: are cut by the peers, or else after 2 seconds
-// - `node.close()` or `manager.close()`: drain, and are cut after 30 seconds; a WebSocket, and a response that streams
-//   without a length, after 5 seconds; new requests fail with `NODE_CLOSED` or `MANAGER_NOT_RUNNING`
-
 /** The node at the other end of a connection. */
 export interface Peer {
   readonly nodeId: string

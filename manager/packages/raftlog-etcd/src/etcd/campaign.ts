@@ -8,7 +8,7 @@ import { watchPatienceMs } from './watch-patience.ts'
 
 /** The default duration of a leader's lease, in milliseconds. */
 // Limit: lease of a leader in etcd. Allowed: 2 seconds to 10 minutes; `LEADERSHIP_TTL_MS` unless set.
-// Beyond it: `RangeError`. Listed under "A log of your own".
+// Beyond it: `RangeError`.
 export const LEADERSHIP_TTL_MS = 10_000
 /** The shortest lease of a leader, in milliseconds. etcd needs about a second to replace its own leader. */
 export const MIN_LEADERSHIP_TTL_MS = 2000

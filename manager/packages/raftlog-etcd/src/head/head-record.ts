@@ -42,7 +42,7 @@ const readEnd = (cursor: ByteCursor): ChainEnd => ({
   tag: cursor.bytes(TAG_BYTES),
 })
 
-// The manual's table "bodies in etcd":
+// Specification: bodies in etcd
 // - head: change(8) ‖ last entry ‖ entry before the first one that is kept, each frames(8) ‖ index(8) ‖ term(8) ‖
 //   tag(16). Then 0(1), or 1(1) and the snapshot: id(16) ‖ index(8) ‖ term(8) ‖ chunks(4) ‖ bytes(8) ‖ tag(16)
 /** The body of the head. */

@@ -1,6 +1,6 @@
 import type { KeyRange } from '../etcd/etcd.ts'
 
-// The manual's table "keys in etcd":
+// Specification: keys in etcd
 // - `head`: last entry, first entry, newest snapshot, a counter of changes
 // - `frames/INDEX`: one frame, under the index of its last entry (16 hexadecimal digits)
 // - `snapshots/ID/NUMBER`: a part of a snapshot, at most 1 MiB

@@ -15,11 +15,10 @@ import {
 } from './sealed-value.ts'
 
 /** The maximum number of members of a log. The list of members is stored as one value. */
-// Limit: members of a log in etcd. Beyond it: `RangeError`. Listed under "A log of your own".
+// Limit: members of a log in etcd. Beyond it: `RangeError`.
 export const MAX_MEMBERS = 64
 /** Most marks of earlier data keys that a roster carries: a pin may be that many rotations old. */
 // Limit: changes of the data key in etcd that a pin survives. Beyond it: `ROSTER_NOT_AUTHENTIC`.
-// Listed under "Formats".
 export const MAX_VOUCHES = 64
 
 const DEK_BYTES = 32
@@ -103,7 +102,7 @@ export function checkMember({ id, publicKey }: Member): void {
   }
 }
 
-// The manual's table "bodies in etcd":
+// Specification: bodies in etcd
 // - box of a member: one-time public key(32) ‖ nonce(24) ‖ NaCl box of
 //   `leastwise raftlog-etcd data key for a member v1` ‖ generation(4) ‖ length(1) cluster id ‖ length(1) log id ‖
 //   length(1) member id ‖ key id(16) ‖ data key(32)
@@ -113,7 +112,7 @@ function boxed(context: ValueContext, generation: number, id: string, key: DataK
   return concatBytes([BOX_LABEL, u32(generation), ...ids, key.idBytes, key.dek])
 }
 
-// The manual's table "bodies in etcd":
+// Specification: bodies in etcd
 // - roster: `LWEK` ‖ version(1) ‖ members(1) ‖ generation(4) ‖ key id(16) ‖ for each member length(1) id ‖ public
 //   key(32) ‖ length(2) box. After it an encrypted value with this body: SHA-256 of all before it(32) ‖ number of
 //   vouches(1) ‖ vouches(32 each) ‖ 0(1), or 1(1) ‖ index(8) ‖ previous data key(32). A vouch is HKDF-SHA256 of an

@@ -9,7 +9,7 @@ import {
   sealFrame,
 } from '@leastwise/raftlog/internal'
 
-// The manual's table "encryption in etcd":
+// Specification: encryption in etcd
 // - key of a value: HKDF-SHA256 of the data key with the salt, and `leastwise raftlog-etcd value key v1` ‖ kind(1) ‖
 //   sequence(8) ‖ length(1) cluster ‖ length(1) log
 // - associated data of its frame: includes the SHA-256 of the 80 bytes before it and the tag before it; its number is 0
@@ -30,7 +30,7 @@ export type ValueKind = 1 | 2 | 3 | 4
 export const TAG_BYTES = 16
 const KEY_ID_BYTES = 16
 const SALT_BYTES = 32
-// The manual's table "values in etcd":
+// Specification: values in etcd
 // - 4: `LWEV`
 // - 1: version, 1
 // - 1: kind: 1 frame, 2 head, 3 chunk, 4 inside of the roster

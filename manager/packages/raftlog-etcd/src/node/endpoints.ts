@@ -48,11 +48,11 @@ export interface Endpoint extends Disposable {
 }
 
 /** Largest answer: some of the largest frames, or four chunks of a snapshot. */
-// Limit: answer of etcd. Beyond it: the call fails. Listed under "Formats".
+// Limit: answer of etcd. Beyond it: the call fails.
 const MAX_ANSWER_BYTES: number = 16 * 1024 * 1024
 /** Time for one call, or to connect, unless something else is asked for. */
 // Limit: call to one member of etcd. Allowed: `CALL_TIMEOUT_MS`, or `callTimeoutMs`.
-// Beyond it: the next member is asked. Listed under "A log of your own".
+// Beyond it: the next member is asked.
 export const CALL_TIMEOUT_MS = 2000
 // etcd cuts off clients that ask more often than every 5 s whether it is there.
 const PINGS = {

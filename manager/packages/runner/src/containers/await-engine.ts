@@ -13,7 +13,7 @@ import { listWorkerContainers, type WorkerContainer } from './remove-containers.
 export type IfEngineIsAway = 'fail' | 'go-on' | 'wait'
 
 // Limit: wait of a starting worker, or of its first tasks, for the container engine. Allowed: 5 minutes.
-// Beyond it: `CONTAINER_ENGINE_UNREACHABLE`. Listed under "Secrets and tasks".
+// Beyond it: `CONTAINER_ENGINE_UNREACHABLE`.
 export const ENGINE_WAIT_MS = 300_000
 const RETRY_PAUSE_MS = 1000
 

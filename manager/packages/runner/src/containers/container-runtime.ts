@@ -37,7 +37,7 @@ export interface ContainerEngineDependencies {
 }
 
 // Limit: wait of a node's start for a late engine, or for containers of a killed worker. Allowed: 10 seconds.
-// Beyond it: the node opens, and its containers wait. Listed under "Secrets and tasks".
+// Beyond it: the node opens, and its containers wait.
 const OPEN_WAIT_MS = 10_000
 
 /**

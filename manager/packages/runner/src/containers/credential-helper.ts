@@ -11,7 +11,6 @@ interface HelperAnswer {
 }
 
 // Limit: answer of a credential helper of Docker. Allowed: 30 seconds. Beyond it: `USAGE`.
-// Listed under "Secrets and tasks".
 const HELPER_TIMEOUT_MS = 30_000
 /** A helper gives this user name with an identity token. */
 const TOKEN_USER_NAME = '<token>'

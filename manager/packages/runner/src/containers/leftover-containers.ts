@@ -14,7 +14,7 @@ import { stopLeftover } from './stop-leftover.ts'
 import { isWorkerKilled, markWorkerAlive } from './worker-liveness.ts'
 
 // Limit: time until a worker notices the containers of a killed worker on its engine. Allowed: 30 seconds.
-// Beyond it: `leftover-containers`. Listed under "Secrets and tasks".
+// Beyond it: `leftover-containers`.
 const SWEEP_INTERVAL_MS = 30_000
 
 interface LeftoverOptions {

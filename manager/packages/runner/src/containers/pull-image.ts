@@ -48,7 +48,6 @@ export interface PullOptions {
 }
 
 // Limit: pull of an image without progress. Allowed: 2 minutes. Beyond it: `IMAGE_UNAVAILABLE`.
-// Listed under "Secrets and tasks".
 const PULL_STALL_TIMEOUT_MS = 120_000
 
 const imageUnavailableError = (why: string): ClusterError =>

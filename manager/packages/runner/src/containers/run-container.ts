@@ -56,7 +56,6 @@ interface RunContainerOptions extends CreateContainerOptions {
 
 const RETRY_PAUSE_MS = 1_000
 // Limit: time that a single task outlasts its container engine. Allowed: 1 minute. Beyond it: the task fails.
-// Listed under "Secrets and tasks".
 const MAX_ENGINE_OUTAGE_MS = 60_000
 const KILLED_EXIT_CODE = 128 + constants.signals.SIGKILL
 /**

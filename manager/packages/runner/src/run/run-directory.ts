@@ -26,7 +26,7 @@ export interface RunDirectory extends AsyncDisposable, Pick<ProcessRoot, 'mount'
 
 /** The subdirectory that holds the files. The user's directory gets only links, so its other files are never wiped. */
 const ROOT_NAME = '..run'
-// Limit: path of `leastwise run --secrets`. Beyond it: `USAGE`. Listed under "Secrets and tasks".
+// Limit: path of `leastwise run --secrets`. Beyond it: `USAGE`.
 const MAX_PATH_BYTES = 93
 
 /** Each new directory gets the mode, whatever the umask is. */

@@ -1,4 +1,4 @@
-// The manual's table "rules of a session":
+// Specification: rules of a session
 // - pauses: After a failed session a node waits for a random time of up to 100 ms, 300 ms, 700 ms … 8 s; an expired
 //   node for 30 s to a minute. It waits for an answer for 5 s at the first try, then for 10 s, 20 s, 40 s and 60 s.
 //   That time begins again after the handshake.

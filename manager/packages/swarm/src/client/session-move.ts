@@ -6,7 +6,7 @@ import { pickRandomDurationUpTo, REREGISTRATION_JITTER_MS } from './heartbeat-pa
 import type { RegistrationRateLimit } from './registration-pace.ts'
 import { buildTlsReport, isSameTlsReport } from './tls-report.ts'
 
-// The manual's table "rules of a session":
+// Specification: rules of a session
 // - moves: Our nodes move a session to a new connection after a renewal, after a change of trust, and 5 to 10 minutes
 //   before the certificate that the manager has shown expires. They connect first, and then wait 15 s for the answer.
 //   The manager cuts the connection of a former certificate 30 s after the node has used the next one.

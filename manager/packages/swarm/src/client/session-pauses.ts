@@ -3,7 +3,7 @@ import type { Clock, RandomSource } from '../ports.ts'
 import { isClosedPortError } from '../wire/call-errors.ts'
 import { nextSessionBackoff, randomFraction } from './backoff.ts'
 
-// The manual's table "rules of a session":
+// Specification: rules of a session
 // - closed port: For 30 s after a port has first refused the connection, the pause after a refusal is at most 1 s.
 
 /** A closed port usually means a restart, and an attempt costs the manager nothing. */

@@ -2,7 +2,7 @@ import { readMonotonic } from '@leastwise/base'
 import type { Clock } from '../ports.ts'
 import type { Session } from './sessions.ts'
 
-// The manual's table "rules of a session":
+// Specification: rules of a session
 // - confirmation: Our nodes start a task only within a second after they have sent a report that confirms its set. An
 //   empty report confirms the earlier sets. Each answered report confirms the later sets that repeat its `sent_at`.
 

@@ -7,7 +7,7 @@ import { validateOfferedLists } from './recovery.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 import { waitingOf } from './waiting.ts'
 
-// The manual's table "eviction lists":
+// Specification: eviction lists
 // - stream: `Evictions/Follow` is a stream that stays open, one for each node. The node sends the number of its list.
 //   It gets what it lacks, then each newer list at once, and at least every five minutes a list without news.
 // - history: The last 64 lists are kept. A node that missed more, or half a day, gets the whole list.

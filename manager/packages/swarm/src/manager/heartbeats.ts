@@ -3,7 +3,7 @@ import type { Clock } from '../ports.ts'
 import type { SwarmManager } from './port.ts'
 import type { Session, SessionRegistry } from './sessions.ts'
 
-// The manual's table "rules of a session":
+// Specification: rules of a session
 // - heartbeats: `Heartbeat` answers with the time to the next one: 5 s give or take 0.5 s, and more if the manager has
 //   over 10,000 nodes. After three periods without one the session ends with NOT_FOUND.
 

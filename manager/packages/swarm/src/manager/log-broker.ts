@@ -8,7 +8,7 @@ import { errorCodeOf } from '../wire/status.ts'
 import type { Waiting } from './port.ts'
 
 /** The limit on concurrent reads of one node's task output. Each read counts against the node's limit of open calls. */
-// Limit: readers of the output of one node's tasks. Beyond it: `OUTPUT_UNREACHABLE`. Listed under "Secrets and tasks".
+// Limit: readers of the output of one node's tasks. Beyond it: `OUTPUT_UNREACHABLE`.
 export const MAX_LOG_READERS = 32
 
 /**

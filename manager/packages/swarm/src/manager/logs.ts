@@ -12,7 +12,7 @@ import { decodeOutputRange, decodePublishedLogs, encodeOutput, encodeSubscriptio
 import type { LogBroker } from './log-broker.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
-// The manual's table "output of tasks":
+// Specification: output of tasks
 // - subscription: In `ListenSubscriptions` the manager names a subscription and a task. The node answers with one call
 //   of `PublishLogs`. A message for another node, task or subscription is refused with `REQUEST_MALFORMED`.
 // - time: Each piece has a later time than the one before, to the microsecond.

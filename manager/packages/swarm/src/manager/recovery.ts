@@ -11,7 +11,7 @@ import {
 } from '../wire/limits.ts'
 import type { RecoverRequest, RecoveryPort } from './port.ts'
 
-// The manual's table "steps of a recovery":
+// Specification: steps of a recovery
 // - 1: `Recovery/Challenge` gives 40 bytes, valid for a minute at this manager.
 // - 2: With the key of its last certificate the node signs cluster, node id, serial number, challenge and the request
 //   for a new key, and sends that to `Recover`.

@@ -19,7 +19,6 @@ export const HEARTBEAT_GRACE = 3
 
 /** A node may register this many times within {@link REGISTRATION_WINDOW_MS}. */
 // Limit: sessions that a node opens. Allowed: `MAX_REGISTRATIONS` within 8 seconds. Beyond it: `REGISTRATION_LIMIT`.
-// Listed under "Node protocol".
 export const MAX_REGISTRATIONS = 3
 
 /** The window of the registration limit, in milliseconds. */

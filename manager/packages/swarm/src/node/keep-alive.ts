@@ -23,7 +23,6 @@ export function enableKeepAlive<Connection extends Socket>(connection: Connectio
 }
 
 // Limit: silence of a stream of `manager.accept` or `acceptSocket`. Beyond it: the stream is destroyed.
-// Listed under "Connections to a manager".
 const MAX_SILENCE_MS = 60_000
 const SILENCE_CHECKS = 4
 

@@ -1,4 +1,4 @@
-// The manual's table "limits of a connection":
+// Specification: limits of a connection
 // - timeouts: The time for the TLS handshake runs from the arrival of the connection, and pauses while the connection
 //   waits in the manager's queue. Only requests and answers end a quiet time; pings and settings do not.
 // - header blocks: A header block has at most 16 frames and 64 KiB on the wire. TLS is never renegotiated.
@@ -42,25 +42,24 @@ export interface ServerLimits {
 
 /** The defaults allow a thousand nodes on a small machine, and keep unauthenticated callers from filling its memory. */
 export const DEFAULT_SERVER_LIMITS: ServerLimits = {
-  // Limit: open calls of a node. Beyond it: the call is refused. Listed under "Node protocol".
+  // Limit: open calls of a node. Beyond it: the call is refused.
   maxStreamsPerConnection: 64,
   // Limit: connected nodes. Allowed: `maxConnections`, or `manager --max-connections`. Beyond it:
   // `CONNECTIONS_TOO_MANY`: further nodes renew, but get `MANAGER_UNREACHABLE` for a session or a join, and hold up a
-  // root rotation. Listed under "Connections to a manager".
+  // root rotation.
   maxConnections: 10_000,
   // Limit: callers that are not known yet, from one address.
   // Allowed: `maxConnectionsPerAddress`, or `--max-connections-per-address`.
-  // Beyond it: `CONNECTIONS_TOO_MANY`: one of them is disconnected. Listed under "Connections to a manager".
+  // Beyond it: `CONNECTIONS_TOO_MANY`: one of them is disconnected.
   maxConnectionsPerAddress: 1024,
   // Limit: TLS handshake. Allowed: `handshakeTimeoutMs`, without its wait at an overloaded manager.
-  // Beyond it: the connection is closed. Listed under "Node protocol".
+  // Beyond it: the connection is closed.
   handshakeTimeoutMs: 10_000,
-  // Limit: time until the first call. Beyond it: the connection is closed. Listed under "Node protocol".
+  // Limit: time until the first call. Beyond it: the connection is closed.
   firstCallTimeoutMs: 10_000,
   // Limit: quiet time of a caller that is not known yet. Beyond it: the connection is closed.
-  // Listed under "Node protocol".
   anonymousIdleMs: 60_000,
-  // Limit: header list of a call. Beyond it: the call is refused. Listed under "Node protocol".
+  // Limit: header list of a call. Beyond it: the call is refused.
   maxHeaderBytes: 16_384,
   maxCallMs: 3_600_000,
 }

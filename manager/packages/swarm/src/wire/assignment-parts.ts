@@ -1,7 +1,7 @@
 import type { AssignmentChange, AssignmentSet } from '../task.ts'
 import { sortForApplying } from './assignment-order.ts'
 
-// The manual's table "parts of assignments":
+// Specification: parts of assignments
 // - large sets: Sets over 1 MiB are sent in parts, and the node applies all together. Parts of a complete set come as
 //   changes before it. Our nodes ask for parts by the header `leastwise-assignment-parts`: `none`, or the code for
 //   which the last set could not be taken. The manager then reports `assignments-failed`.

@@ -12,7 +12,7 @@ import { sortForApplying } from './assignment-order.ts'
 import { isId, malformedFieldError, validateIdField, validateTextField } from './fields.ts'
 import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 
-// The manual's table "rules of assignments":
+// Specification: rules of assignments
 // - order: A node applies new secrets first, then tasks, then removals. Unknown kinds are ignored.
 // - unreadable items: Unreadable tasks and secrets are rejected one by one. So are tasks without a container, and
 //   secrets that are templates.

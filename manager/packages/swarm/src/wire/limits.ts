@@ -9,7 +9,6 @@ export const MAX_NODE_TLS_INFO_BYTES = 65_536
 
 /** The maximum length of a join token, in characters. Docker's tokens have 85 or 87 characters. */
 // Limit: join token. Allowed: `MAX_TOKEN_CHARS` characters. Beyond it: `JOIN_TOKEN_REJECTED`.
-// Listed under "Node protocol".
 export const MAX_TOKEN_CHARS = 256
 
 /** The longest signature in a recovery request, in bytes. A P-384 signature has at most 104. */
@@ -23,19 +22,17 @@ export const MAX_RECOVERY_EVIDENCE_BYTES = 32_768
 
 /** The size of the signed eviction lists that a node offers to a restored manager, in bytes. */
 // Limit: signed lists of evictions that a node keeps for a restore. Beyond it: the oldest are dropped.
-// Listed under "Formats".
 export const MAX_OFFERED_LIST_BYTES = 1_048_576
 
 /**
  * The maximum length of the id of a node, session, task, secret or service, in characters. Docker's ids have 25
  * characters. The id of a secret that is bound to a task is twice as long.
  */
-// Limit: id. Allowed: `MAX_ID_CHARS` characters. Beyond it: `REQUEST_MALFORMED`. Listed under "Node protocol".
+// Limit: id. Allowed: `MAX_ID_CHARS` characters. Beyond it: `REQUEST_MALFORMED`.
 export const MAX_ID_CHARS = 128
 
 /** Longest name, message, label or other short text, in characters. */
 // Limit: name, message or label. Allowed: `MAX_TEXT_CHARS` characters. Beyond it: `REQUEST_MALFORMED`.
-// Listed under "Node protocol".
 export const MAX_TEXT_CHARS = 4096
 
 /**
@@ -51,18 +48,18 @@ export const MAX_DESCRIPTION_ITEMS = 1024
 export const MAX_STATUS_UPDATES = 10_000
 
 /** The maximum number of secret reports in one message. The agent never sends more at once. */
-// Limit: reports on secrets in a message. Beyond it: `REQUEST_MALFORMED`. Listed under "Node protocol".
+// Limit: reports on secrets in a message. Beyond it: `REQUEST_MALFORMED`.
 export const MAX_SECRET_REPORTS = 1000
 
 /**
  * The maximum number of names in a node's request for secrets. One request becomes one entry of the manager's state
  * log.
  */
-// Limit: names in a request for secrets. Beyond it: `REQUEST_MALFORMED`. Listed under "Node protocol".
+// Limit: names in a request for secrets. Beyond it: `REQUEST_MALFORMED`.
 export const MAX_REQUESTED_SECRETS = 100
 
 /** The maximum number of managers in a session message. Real clusters have far fewer. */
-// Limit: managers in a message. Beyond it: `MESSAGE_MALFORMED`. Listed under "Node protocol".
+// Limit: managers in a message. Beyond it: `MESSAGE_MALFORMED`.
 export const MAX_MANAGERS = 128
 
 /**
@@ -71,14 +68,14 @@ export const MAX_MANAGERS = 128
 export const MAX_NETWORK_KEYS = 64
 
 /** The largest message that a manager reads, in bytes. The status updates of ten thousand tasks fit into it. */
-// Limit: message to a manager. Beyond it: the call fails. Listed under "Node protocol".
+// Limit: message to a manager. Beyond it: the call fails.
 export const MAX_REQUEST_BYTES = 4_194_304
 
 /**
  * The largest message that an agent reads from a manager of its cluster, in bytes. Docker's agents have the same limit,
  * because their managers send all of a node's assignments in one message.
  */
-// Limit: message to a node. Allowed: 2 GiB. Beyond it: the call fails. Listed under "Node protocol".
+// Limit: message to a node. Allowed: 2 GiB. Beyond it: the call fails.
 export const MAX_ANSWER_BYTES = 2_147_483_647
 
 /**
@@ -91,5 +88,5 @@ export const MAX_METADATA_PART_BYTES = 131_072
  * The largest answer that a node reads before the manager is verified, in bytes. Such an answer holds only a trust
  * bundle.
  */
-// Limit: answer before the node has verified the manager. Beyond it: the call fails. Listed under "Node protocol".
+// Limit: answer before the node has verified the manager. Beyond it: the call fails.
 export const MAX_BOOTSTRAP_ANSWER_BYTES = 131_072

@@ -9,7 +9,7 @@ import { secretReportStateCodec } from './enum-codecs.ts'
 import { malformedFieldError, toSafeNumber, truncateText, validateIdField } from './fields.ts'
 import { MAX_SECRET_REPORTS } from './limits.ts'
 
-// The manual's table "reports on secrets":
+// Specification: reports on secrets
 // - with a status: Up to 100 secret reports can travel in `UpdateTaskStatus`. If the answer does not say that they were
 //   accepted, the node sends them again with `SecretReports/Report`.
 // - wiped secrets: A secret report `wiped` with the secret id `all` stands for every version that the task holds. A

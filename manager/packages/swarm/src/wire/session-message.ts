@@ -8,7 +8,6 @@ import { malformedFieldError, toSafeNumber, validateIdField, validateTextField }
 import { MAX_MANAGERS, MAX_NETWORK_KEYS } from './limits.ts'
 
 // Limit: duplicated nodes that other nodes learn of. Beyond it: only managers refuse the others.
-// Listed under "Node protocol".
 const MAX_DUPLICATED_NODES = 10_000
 
 /**

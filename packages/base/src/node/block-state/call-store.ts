@@ -10,10 +10,9 @@ import type { Store, StoredRecord } from '../stores/store.ts'
 import { outsideCallersContext } from './store-context.ts'
 import { withVerifiedTrim } from './verified-trim.ts'
 
-// Limit: time for a call of a `store`. Beyond it: `STORE_FAILED`. Listed under "Certificates".
+// Limit: time for a call of a `store`. Beyond it: `STORE_FAILED`.
 const STORE_TIMEOUT_MS = 30_000
 // Limit: time for the next call, if a `store` has not answered. Beyond it: all waiting calls give `STORE_FAILED`.
-// Listed under "Certificates".
 const SECOND_TIMEOUT_MS = 10_000
 
 /** The methods of a {@link Store} for one block. Each call ends in time, with a checked result or `STORE_FAILED`. */

@@ -3,7 +3,7 @@
 
 // The table defines the line of each marker. `NAME` is the name of the block.
 
-// The manual's table "marker of a move":
+// Specification: marker of a move
 // - target: `leastwise-NAME 4 reserved ID` and LF, as the whole file or as the only record. `ID` is a random UUID
 // - source: `leastwise-NAME 4 moved ID.PROOF` and LF, before the file's unchanged content or as the last record
 // - `PROOF`: a random UUID for each source. In a store, `ID.PROOF` becomes the `id` of the state that has arrived

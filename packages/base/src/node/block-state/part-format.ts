@@ -6,7 +6,7 @@ import type { StoredRecord } from '../stores/store.ts'
 // The table describes the parts of a journal. The parts of other blocks have the same form, after the prefix of their
 // `PartMode`. `store-writer.ts` explains claims.
 
-// The manual's table "records of a journal in a store":
+// Specification: records of a journal in a store
 // - name: `journal`, or `journal.NAME`
 // - record: a line `NUMBER ID PART COUNT` with LF, and one of `COUNT` parts of a whole record. `NUMBER` counts the
 //   whole records, and `ID` is random for each attempt. The first attempt that has all its parts counts
@@ -17,7 +17,6 @@ import type { StoredRecord } from '../stores/store.ts'
 
 // Limit: data in one record that a journal or `openSecrets` writes to a `store`.
 // Beyond it: more goes in parts; in other blocks only if the store refuses it, or above 128 MiB.
-// Listed under "Formats".
 export const PART_BYTES: number = 256 * 1024
 /**
  * Each read fetches the last known part again, so that part should be small. A record above this size therefore gets

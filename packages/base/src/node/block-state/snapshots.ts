@@ -46,7 +46,7 @@ export async function stateOfSnapshot<State, Event>(
 }
 
 // Limit: snapshot of `openCa` or `openSecrets`.
-// Beyond it: a warning. Above 1 GiB, or without enough heap, the next start may fail. Listed under "The log".
+// Beyond it: a warning. Above 1 GiB, or without enough heap, the next start may fail.
 const LARGE_BYTES = 128 * 1024 * 1024
 const warnedBlocks = new WeakSet<Block>()
 

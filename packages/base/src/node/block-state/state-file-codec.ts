@@ -13,7 +13,7 @@ import { parseRecord } from './parse-record.ts'
 
 // The table defines the file `NAME.state`. A box is data that was encrypted and authenticated by `aes-box.ts`.
 
-// The manual's table "state file of a block":
+// Specification: state file of a block
 // - first line: `leastwise-ca`, `leastwise-secrets` or `leastwise-tokens`, the version, `locked` or `clear`, and the
 //   file key in base64, separated by spaces
 // - version: `1`. A CA writes `2` from its first root rotation, call of `setRole`, or list with an external CA, and for

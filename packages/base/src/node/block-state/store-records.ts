@@ -13,7 +13,7 @@ import { createHeader, damaged, decodeHeader, type FileHeader } from './state-fi
 // The table defines the records of a block in a store. A box is data that `aes-box.ts` has encrypted, and its last 16
 // bytes are its authentication tag. `state-file-codec.ts` defines the first line of a state file.
 
-// The manual's table "records of a store":
+// Specification: records of a store
 // - name: `ca`, `tokens` or `identity`
 // - snapshot: the first line of a state file, LF, and a box under that line's file key. The box has the JSON
 //   `{ id, events }` with the whole state. The associated data is the line, a space, and the index

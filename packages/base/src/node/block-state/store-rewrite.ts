@@ -12,7 +12,7 @@ import { writeSnapshot } from './store-snapshots.ts'
 import type { WriteResult } from './store-writer.ts'
 
 // Limit: attempts of `secrets.remove` or `lock` beside other writers of a `store`.
-// Beyond it: a warning, and it goes on. Listed under "Formats".
+// Beyond it: a warning, and it goes on.
 const ATTEMPTS_BEFORE_WARNING = 10
 const CLAIMS_PER_ATTEMPT = 16
 

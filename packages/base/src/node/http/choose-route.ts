@@ -10,10 +10,8 @@ import { systemClock } from '../clock.ts'
 import { ProxyRefusal } from './proxy-tunnel.ts'
 
 // Limit: wait for a direct connection, before the proxy is tried too. Beyond it: the faster route is used.
-// Listed under "Forward proxies".
 const DIRECT_HEAD_START_MS = 1000
 // Limit: wait for the direct route after a proxied TLS error, 403 or 5xx. Beyond it: that result counts.
-// Listed under "Forward proxies".
 const DIRECT_GRACE_MS = 3000
 const MAX_REMEMBERED_ORIGINS = 256
 

@@ -15,7 +15,6 @@ import type { Side } from './side.ts'
 
 /** Release 0.12 reads a record as one string in base64, and a string has less than 512 MiB. */
 // Limit: events of one block that `moveBlocks` takes from or to a directory. Beyond it: `STATE_TOO_LARGE`.
-// Listed under "Formats".
 const MAX_SNAPSHOT_BYTES = 383 * 1024 * 1024
 
 /** The block holds the lock of the directory, so no other process changes the file. */

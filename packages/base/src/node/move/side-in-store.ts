@@ -20,7 +20,6 @@ import type { Side } from './side.ts'
 
 /** Release 0.12 reads a record as one string, and a string has less than 512 MiB. */
 // Limit: events of one block that `moveBlocks` takes from a store to a store. Beyond it: `STATE_TOO_LARGE`.
-// Listed under "Formats".
 const MAX_SNAPSHOT_BYTES = 511 * 1024 * 1024
 
 function statusOf({ name }: Block, records: readonly StoredRecord[]): ReturnType<Side['status']> {

@@ -9,7 +9,7 @@ import type { ReadyStore } from './store-options.ts'
 
 // The table defines both kinds of documents. The first kind is the head.
 
-// The manual's table "records in MongoDB":
+// Specification: records in MongoDB
 // - MongoDB, the newest record: `{ _id: NAME, first, index, record }` in the collection `block_records`. The records
 //   before `first` are trimmed
 // - MongoDB, an older record: `{ _id: NAME/INDEX, index, record }`, with 16 digits in `INDEX`

@@ -7,7 +7,7 @@ import type { Store } from './store.ts'
 export const DEFAULT_POLL_MS = 400
 const MIN_POLL_MS = 10
 // Limit: `pollMs` of a `store`. Allowed: 10 ms to `MAX_POLL_MS`; 400 ms unless set.
-// Beyond it: the warning `LEASTWISE_IGNORED`. Listed under "The log".
+// Beyond it: the warning `LEASTWISE_IGNORED`.
 const MAX_POLL_MS = 60_000
 
 export const describePollMs = (): string => `a whole number from ${MIN_POLL_MS} to ${MAX_POLL_MS}`

@@ -8,7 +8,7 @@ import type { Statement } from './sql-statements.ts'
 
 /** This is less than a manager gives to a call, so that the manager's error has the reason. */
 // Limit: time for which a ready-made SQL store repeats a statement after a lock or a conflict.
-// Beyond it: the call fails. Listed under "The log".
+// Beyond it: the call fails.
 const BUSY_MS = 9000
 const LONGEST_PAUSE_MS = 50
 /** No manager or block waits longer for a call. */

@@ -38,7 +38,7 @@ export interface IntermediateGrant {
  * The default lifetime of a manager's intermediate CA: seven days. A stolen intermediate expires within a week, and an
  * offline root is needed about once a week.
  */
-// Limit: lifetime of a manager's intermediate. Beyond it: `INTERMEDIATE_MISSING`. Listed under "Certificates".
+// Limit: lifetime of a manager's intermediate. Beyond it: `INTERMEDIATE_MISSING`.
 export const DEFAULT_INTERMEDIATE_LIFETIME_MS: number = 7 * 24 * 60 * 60 * 1000
 
 /**

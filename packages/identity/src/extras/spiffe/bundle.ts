@@ -30,18 +30,17 @@ export interface SpiffeBundle {
  * The maximum number of roots in a SPIFFE bundle. Each server of a trust domain may have its own root, and two during a
  * rotation.
  */
-// Limit: roots of a SPIFFE bundle. Beyond it: `SPIFFE_BUNDLE_TOO_LARGE`. Listed under "Certificates".
+// Limit: roots of a SPIFFE bundle. Beyond it: `SPIFFE_BUNDLE_TOO_LARGE`.
 export const MAX_SPIFFE_BUNDLE_ROOTS = 128
 /**
  * The maximum size of a SPIFFE bundle. The maximum number of RSA 4096 roots takes most of it, and the rest is for other
  * kinds of keys.
  */
-// Limit: SPIFFE bundle. Beyond it: `SPIFFE_BUNDLE_TOO_LARGE`. Listed under "Certificates".
+// Limit: SPIFFE bundle. Beyond it: `SPIFFE_BUNDLE_TOO_LARGE`.
 export const MAX_SPIFFE_BUNDLE_BYTES: number = 512 * 1024
 
 // The maximum number of keys in a bundle. It leaves ample room for the keys of both X509-SVIDs and JWT-SVIDs.
 // Limit: keys of a SPIFFE bundle, also those that are ignored. Beyond it: `SPIFFE_BUNDLE_TOO_LARGE`.
-// Listed under "Formats".
 const MAX_KEYS = 512
 const MAX_SEQUENCE = 2n ** 64n - 1n
 // The longest refresh hint is ten years. A longer hint would have no practical meaning.

@@ -12,7 +12,7 @@ export interface JsonNumber {
 export type JsonValue = StrictJson<JsonNumber>
 
 /** The maximum nesting of JSON in a SPIFFE bundle. It is deeper than any real bundle, and prevents a stack overflow. */
-// Limit: levels of a SPIFFE bundle. Beyond it: `SPIFFE_BUNDLE_MALFORMED`. Listed under "Formats".
+// Limit: levels of a SPIFFE bundle. Beyond it: `SPIFFE_BUNDLE_MALFORMED`.
 export const MAX_JSON_DEPTH = 16
 
 const NUMBER = /^-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?$/u

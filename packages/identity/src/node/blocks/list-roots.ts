@@ -10,7 +10,7 @@ import type { Eviction } from '../../eviction/eviction.ts'
 // of a certificate that does not exist. These entries have expired, so they evict nothing. Released nodes read the
 // roots from them, so this format must stay.
 
-// The manual's table "roots in the list of a CA":
+// Specification: roots in the list of a CA
 // - content: the PEM of the current root. During a rotation, the new root and its cross-signed copy follow. A CA that
 //   has never rotated adds nothing
 // - entries: one eviction of a certificate for each 32 bytes of the content. The bytes are its issuer's key identifier

@@ -7,7 +7,7 @@ import type { Signer } from '../../ports.ts'
 import { type Csr, signCsr } from '../../request/csr.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 
-// The manual's table "request of an expired node":
+// Specification: request of an expired node
 // - form: a certificate request for the machine's next key, of up to about 5,200 characters in PEM
 // - subject: `CN=returns NODE TIME LINKS;`, as a UTF8String
 // - `TIME`: the machine's time in epoch milliseconds

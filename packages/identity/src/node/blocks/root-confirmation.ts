@@ -7,7 +7,7 @@ import type { Signer } from '../../ports.ts'
 import { type Csr, signCsr } from '../../request/csr.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 
-// The manual's table "confirmation of a root":
+// Specification: confirmation of a root
 // - form: a certificate request for the machine's current key
 // - subject: `CN=uses ROOT`, as a PrintableString. `ROOT` is the subject key identifier of the new root in hex
 // - meaning: the machine trusts that root, and its connections use a certificate from it

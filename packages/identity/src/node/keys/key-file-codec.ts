@@ -13,7 +13,7 @@ import { type KeyFileContent, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-f
 
 // The next table has the rules that hold for the whole file.
 
-// The manual's table "rules of a key file":
+// Specification: rules of a key file
 // - encoding: It is one line of JSON without spaces, as `JSON.stringify` writes it, and one LF. Text is LF and the
 //   printable characters of ASCII.
 // - associated data: The associated data is the same line without its last two members: the JSON text that ends after
@@ -24,7 +24,7 @@ import { type KeyFileContent, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-f
 // The next table lists the members of the JSON, which has exactly this order, no spaces, and a final LF. The encryption
 // authenticates all members, so none can be changed or taken from another save.
 
-// The manual's table "key file":
+// Specification: key file
 // - `format`: `"leastwise-key-file"`
 // - `version`: `1`
 // - `wrapper`: id of the key that wraps, 1 to 128 printable characters without spaces; `"clear"` when the file opens

@@ -6,7 +6,6 @@ import type { Server, TLSSocket } from 'node:tls'
 
 // An endless stream must not block a shutdown. Docker kills a process 10 seconds after its stop signal.
 // Limit: time for which `serveGrpc` delays the callback of `tryShutdown`. Beyond it: the calls go on.
-// Listed under "Node protocol".
 const SHUTDOWN_WAIT_MS = 5000
 
 interface GrpcShutdown {

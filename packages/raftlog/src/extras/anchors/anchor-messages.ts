@@ -74,7 +74,7 @@ const headField = (head: AnchorHead | null): Uint8Array => {
   return concatBytes([u16(bytes.length), bytes])
 }
 
-// The manual's table "anchors":
+// Specification: anchors
 // - request: `LWAQ` ‖ version(1) ‖ 1, to read(1) ‖ nonce(16) ‖ length(1) cluster id ‖ length(1) log id
 // - request: `LWAQ` ‖ version(1) ‖ 2, to advance(1) ‖ nonce(16) ‖ length(2) head ‖ length(2) head before, or the length
 //   0
@@ -119,7 +119,7 @@ export function decodeAnchorRequest(bytes: Uint8Array): AnchorRequest {
   return finished({ kind: 'advance', nonce, head, after: readHead(cursor) })
 }
 
-// The manual's table "anchors":
+// Specification: anchors
 // - answer: `LWAR` ‖ version(1) ‖ 1 kept, 2 conflict, 3 full(1) ‖ nonce of the request(16) ‖ length(2) head that is
 //   kept, or the length 0
 /**

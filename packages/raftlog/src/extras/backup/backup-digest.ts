@@ -35,7 +35,7 @@ export function checkNoted(digest: Uint8Array, noted: Uint8Array | undefined): v
     )
 }
 
-// The manual's table "backup trailer":
+// Specification: backup trailer
 // - trailer: `LWBE` ‖ digest(32)
 /** Encodes the trailer, which follows the last part of a backup. */
 export const encodeTrailer = (digest: Uint8Array): Uint8Array<ArrayBuffer> => concatBytes([u32(MARK), digest])

@@ -60,7 +60,7 @@ const isProper = ({ last, snapshot, madeAt, ...header }: BackupHeader): boolean 
   )
 }
 
-// The manual's table "backup header":
+// Specification: backup header
 // - header: `LWBK` ‖ version(1) ‖ length of the header(4) ‖ backup id(16) ‖ made at, epoch ms(8) ‖ last index(8) ‖ last
 //   term(8) ‖ snapshot index(8) ‖ snapshot term(8) ‖ length(1) cluster id ‖ length(1) log id ‖ length(1) wrapper id ‖
 //   length(4) wrapped key ‖ CRC-32 of all before(4)

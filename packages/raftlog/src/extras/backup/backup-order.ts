@@ -4,7 +4,7 @@ import { MAX_COMPANION_BYTES, MAX_COMPANIONS } from './about.ts'
 import type { BackupHeader } from './backup-header.ts'
 import { PART, type PartHead } from './backup-part.ts'
 
-// The manual's table "order of a backup":
+// Specification: order of a backup
 // - order of the parts: one about, up to 16 companions, the pieces of a snapshot if there is one, entries without a gap
 //   up to the last index, one end
 // - limits: 16 companions of 1 MiB, 64 KiB of wrapped key, pieces of 1 MiB, a snapshot of 1 GiB, 1024 entries and 16

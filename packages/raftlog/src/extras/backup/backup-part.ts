@@ -3,7 +3,7 @@ import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../../entry.ts'
 import { TAG_BYTES } from '../../format/file-header.ts'
 import type { Aead, CipherSuite } from '../../ports.ts'
 
-// The manual's table "backup parts":
+// Specification: backup parts
 //   type | part | count | index | body
 // - 1 | about | 0 | 0 | length(1) hard state ‖ length(2) key ring
 // - 2 | companion | its number from 0 | 0 | length(1) name ‖ bytes
@@ -40,7 +40,7 @@ const KEY_INFO = new TextEncoder().encode('leastwise raftlog backup v1')
 const KEY_BYTES = 32
 const CHECKED_BYTES = PART_HEAD_BYTES - 4
 
-// The manual's table "encryption of a backup":
+// Specification: encryption of a backup
 // - key of the parts: HKDF-SHA256 of the backup's key, with SHA-256 of the header as salt and
 //   `leastwise raftlog backup v1` as info
 // - associated data of a part: its first 24 bytes
@@ -54,7 +54,7 @@ export function backupAead(key: Uint8Array, header: Uint8Array, suite: CipherSui
   return aead
 }
 
-// The manual's table "backup part":
+// Specification: backup part
 // - each part: type(1) ‖ zero(3) ‖ count(4) ‖ index(8) ‖ body length(4) ‖ CRC-32 of these(4) ‖ encrypted body ‖ tag(16)
 /** Encodes the header of a part, with its checksum. */
 export function encodePartHead(

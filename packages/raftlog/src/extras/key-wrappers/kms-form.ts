@@ -26,7 +26,7 @@ const KEY_LABEL = 'leastwise raftlog kms key v1'
 const KEY_BYTES = 32
 const text = new TextEncoder()
 
-// The manual's table "key wrappers":
+// Specification: key wrappers
 //   wrapper | id in the key ring | bytes
 // - key service | `kms-v2`, `kms-v2-NAME` | `LWKM` ‖ version(1) ‖ length(2) key id ‖ length(2) ciphertext ‖ number(1)
 //   of annotations, each length(1) name ‖ length(2) value, in ascending order ‖ nonce(24) ‖ secretbox. Its key is

@@ -43,7 +43,7 @@ const VERSION = 1
 const HEAD_BYTES = 8 + SCRYPT_SALT_BYTES
 const MAX_KEY_BYTES = 1024
 
-// The manual's table "key wrappers":
+// Specification: key wrappers
 //   wrapper | id in the key ring | bytes
 // - passphrase | `passphrase` | `LWKP` ‖ version(1) ‖ log2 N(1) ‖ r(1) ‖ p(1) ‖ salt(32) ‖ nonce(24) ‖ secretbox. Its
 //   key is HKDF-SHA256 of scrypt (RFC 7914) of the passphrase in UTF-8 and normal form C, without salt, with

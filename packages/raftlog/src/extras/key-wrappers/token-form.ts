@@ -18,7 +18,7 @@ export const TAG_BYTES = 16
 const MARK = 0x4c574854 // "LWHT"
 const VERSION = 1
 
-// The manual's table "key wrappers":
+// Specification: key wrappers
 //   wrapper | id in the key ring | bytes
 // - Web Crypto, as in an HSM | `web-crypto-` and a name | `LWHT` ‖ version(1) ‖ length(1) name ‖ iv(12) ‖ AES-256-GCM
 //   of the key ‖ tag(16). All before the iv is associated data

@@ -64,7 +64,7 @@ export interface SurveyOptions {
  * attacker can forge frame headers without the key, and each would cost the decryption of a whole frame. Accidental
  * damage needs only a few frames.
  */
-// Limit: failed decryption per damaged file. Beyond it: the rest of the file counts as lost. Listed under "Formats".
+// Limit: failed decryption per damaged file. Beyond it: the rest of the file counts as lost.
 export const SEARCH_BYTES: number = 64 * 1024 * 1024
 // The search reads small pieces, because the next frame is usually close to the damage.
 const SCAN_BYTES = 64 * 1024

@@ -11,7 +11,7 @@ import { type Inspected, inspectLog } from './inspect-log.ts'
 import { enterLog, lockForReading, openForReading, type ToolIdentity, type ToolKeys } from './tool-parts.ts'
 
 /** The maximum number of findings that a report of {@link verifyLog} or `repairLog` lists. The rest are counted. */
-// Limit: findings in a report on damage. Beyond it: `unlisted` counts the others. Listed under "A log of your own".
+// Limit: findings in a report on damage. Beyond it: `unlisted` counts the others.
 export const MAX_FINDINGS = 1000
 
 /** A problem that was found in a log's directory, with its location if it has one. */

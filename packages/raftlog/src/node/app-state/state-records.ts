@@ -6,7 +6,7 @@ import { encodeState, MAX_NESTING_DEPTH } from './state-text.ts'
 
 // Each row has a type of record, and its fields.
 
-// The manual's table "records of own state":
+// Specification: records of own state
 // - `host-recorded`: `event`; `version` if it is above 1
 // - `host-kept`, in snapshots only: `state`; `version` if it is above 1; `exact` if `state` has lost a detail, such as
 //   an object that is in two places. `state` is null if a journal's state is not plain data

@@ -18,7 +18,7 @@ import { codeOf } from './system-error.ts'
 
 // `npm run generate` copies the next comment into the description of the log format.
 
-// The manual's table "lock of a directory":
+// Specification: lock of a directory
 // - lock: `LOCK` names the process that has the directory. `LOCK.….sock` answers while that process lives, also in
 //   other containers of the machine.
 

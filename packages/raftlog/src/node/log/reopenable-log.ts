@@ -13,7 +13,6 @@ import { nodeFiles } from '../disk/node-files.ts'
 import { type LogOptions, openLog } from './open-log.ts'
 
 // Limit: free space with which a manager or a journal takes changes again after a full disk. Beyond it: `DISK_FULL`.
-// Listed under "The log", for the blocks.
 const TEST_WRITE_BYTES = 131_072
 
 /** Options of {@link openReopenableLog}. */

@@ -104,18 +104,6 @@ function hasBlankEnd(value: Uint8Array): boolean {
   return ends.some((at) => /\s/.test(String.fromCodePoint(characterAt(value, at)?.character ?? 0)))
 }
 
-// The manual's table "template formats":
-//   format | for files named | a secret can appear | and cannot hold
-// - `json` | `.json` | in a text, or as a value | bytes that are not UTF-8
-// - `yaml` | `.yaml`, `.yml` | in double quotes, or as a value | the same
-// - `env` | `.env`, `shop.env`, `.env.production` | in the value of a variable | the same, a carriage return, a zero
-//   byte, and an apostrophe together with `"`, `$`, `\` or a backtick
-// - `shell` | `.sh` | anywhere in assignments and plain commands | a zero byte
-// - `ini` | `.ini` | in double quotes, or after the equals sign | bytes that are not UTF-8, and line breaks; without
-//   quotes only ASCII, and none of `" ' \ ; #`
-// - `cnf` | `.cnf` | the same | the same
-// - `configparser` | none | after the equals sign | bytes that are not UTF-8, line breaks, and white space at either
-//   end
 /** The method by which a secret's value is escaped in a file. `none` writes it unchanged. */
 export type Escape = 'configparser' | 'ini' | 'ini-quoted' | 'json' | 'none' | 'shell' | 'url' | 'yaml'
 

@@ -16,7 +16,7 @@ import { decodeAssignmentSet, textOfOwnSet } from '../../wire/codecs.ts'
 
 // The table below lists the fields of that message. A grant assigns a task to a node, and has a random id.
 
-// The manual's table "answer of secrets.assignments":
+// Specification: answer of secrets.assignments
 // - nodeId: the node that the answer is for. The answer is a JSON object
 // - tag: the worker sends it back as `after`: a hash of the ids of its grants and of the versions of its values, a dot,
 //   and the number of the list of evictions. It is `null` for a node that the CA does not know

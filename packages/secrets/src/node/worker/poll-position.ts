@@ -18,7 +18,6 @@ import type { Answer } from '../protocol/answer.ts'
 const MAX_TAG_LENGTH = 256
 // Limit: time for which a worker takes only the changes of its tasks.
 // Beyond it: after the next change, it fetches all its tasks and values. That removes a task that a server has forged.
-// Listed under "Secrets and tasks".
 const MAX_INCREMENTS_MS = 3_600_000
 
 export interface PollPosition {

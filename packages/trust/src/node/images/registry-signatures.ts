@@ -9,7 +9,7 @@ import { isSignedCose, isSignedEnvelope } from './notation.ts'
 import { descriptorsIn, type Fields, fieldsOf, type ImageRegistry, isDigest } from './registry.ts'
 
 /** Most manifests and signatures that one search reads. Other kinds of referrers do not count. */
-// Limit: manifests and signatures read for one image. Beyond it: `NOT_SIGNED`. Listed under "Signed work".
+// Limit: manifests and signatures read for one image. Beyond it: `NOT_SIGNED`.
 const MAX_READS = 1024
 /** A signature with its certificates has a few kilobytes. A larger layer is an attestation. */
 const MAX_SIGNATURE_BYTES = 256 * 1024

@@ -30,7 +30,7 @@ export interface ReaderKey {
   readonly verify: (repository: Repository, name: string, file: Uint8Array, now: number) => () => Promise<Uint8Array>
 }
 
-// Limit: reader key. Beyond it: `READER_KEY_INVALID`. Listed under "Signed work".
+// Limit: reader key. Beyond it: `READER_KEY_INVALID`.
 const MAX_READER_KEY_BYTES = 16 * 1024
 
 /** Formats a reader key as an age identity file, with two comments that name its zone and its root. */

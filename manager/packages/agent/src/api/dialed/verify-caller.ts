@@ -13,7 +13,6 @@ import type { Agent } from '../agent.ts'
 import type { Carriers } from './carriers.ts'
 
 // Limit: time in which a socket proves to `managerOf` that it is a manager. Beyond it: the result is `null`.
-// Listed under "Connections to a manager".
 const VERIFY_TIMEOUT_MS = 30_000
 const RETRY_PAUSE_MS = 500
 

@@ -6,15 +6,6 @@ import type { ExternalCaSettings, ExternalRootOptions, LocalRootSigner } from '.
 import { type HsmSettings, openHsm } from './hsm-signer.ts'
 import { openRootKeyFile } from './root-key-file.ts'
 
-// The manual's table "places of the root key":
-//   option | the key is | who can sign with it
-// - none | in the log | every manager
-// - `--root-key-file FILE` | in a file with mode 0600, in PEM without a passphrase | the manager that has read it; it
-//   keeps the key in memory until it stops
-// - `--hsm-library …` | in [an HSM](hsm.md) | managers that reach the HSM
-// - `--external-ca …` | with [an external CA](external-ca.md) | that CA. It makes no intermediates, so the options
-//   exclude each other
-
 /** The location of the key of the current or next root, when that key is not in the log. */
 export type ExternalRootKeyLocation =
   | { readonly kind: 'external-ca'; readonly settings: ExternalCaSettings }

@@ -7,9 +7,9 @@ import type { JoinRule } from '../../state/parts/identity/join-rules.ts'
 import { hasAllRights, parseRights } from '../../state/parts/identity/rights.ts'
 
 const DEFAULT_MAX_NODES = 100
-// Limit: claims of a rule. Beyond it: `USAGE`. Listed under "Join rules".
+// Limit: claims of a rule. Beyond it: `USAGE`.
 const MAX_CLAIMS_PER_JOIN_RULE = 16
-// Limit: a JWK Set in a rule. Beyond it: `USAGE`. Listed under "Join rules".
+// Limit: a JWK Set in a rule. Beyond it: `USAGE`.
 const MAX_STORED_JWKS_BYTES = 32_768
 
 const PRINTABLE_PATTERN = /^\P{C}{1,512}$/u

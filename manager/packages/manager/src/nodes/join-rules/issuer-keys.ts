@@ -9,18 +9,18 @@ import { readIssuerCaFile, readIssuerTokenFile } from './issuer-files.ts'
 import { JoinRefusal } from './refusal.ts'
 
 /** The timeout for the discovery request and the key request together. */
-// Limit: time to fetch the keys of an issuer. Beyond it: `JOIN_DELAYED`. Listed under "Join rules".
+// Limit: time to fetch the keys of an issuer. Beyond it: `JOIN_DELAYED`.
 const FETCH_TIMEOUT_MS = 10_000
 /** How long one join waits for a fetch, which continues afterwards. The node waits 5 s for the manager's answer. */
 const MAX_WAIT_FOR_FETCH_MS = 3000
-// Limit: a discovery document or a JWK Set of an issuer. Beyond it: `JOIN_DELAYED`. Listed under "Join rules".
+// Limit: a discovery document or a JWK Set of an issuer. Beyond it: `JOIN_DELAYED`.
 const MAX_ISSUER_DOCUMENT_BYTES = 262_144
 /** This is shorter than the five attempts of a join. So one of those attempts causes a new fetch. */
-// Limit: shortest time between two fetches for a rule. Beyond it: `JOIN_DELAYED`. Listed under "Join rules".
+// Limit: shortest time between two fetches for a rule. Beyond it: `JOIN_DELAYED`.
 const MIN_FETCH_INTERVAL_MS = 5000
 /** Cached keys that are older than this time are fetched again before use, so that a withdrawn key stops working. */
 const REFRESH_AFTER_MS = 600_000
-// Limit: use of fetched keys while the issuer does not answer. Beyond it: `JOIN_DELAYED`. Listed under "Join rules".
+// Limit: use of fetched keys while the issuer does not answer. Beyond it: `JOIN_DELAYED`.
 const MAX_CACHED_JWKS_AGE_MS = 3_600_000
 
 const UNTRUSTED_CERTIFICATE_CODE_PATTERN = /CERT|^UNABLE_TO_|^INVALID_(?:CA|PURPOSE)$/

@@ -56,7 +56,6 @@ const pickClaims = (payload: JWTPayload, claims: Readonly<Record<string, readonl
 
 /** A JWT of Azure lasts 24 hours, and its `iat` is 5 minutes in the past. */
 // Limit: further lifetime of a JWT, if the rule has `reusableJwts`. Beyond it: `JOIN_JWT_REJECTED`.
-// Listed under "Join rules".
 const REUSABLE_JWT_EXTRA_MS = 600_000
 const JWT_SUBJECT_PATTERN = /^\P{C}{1,1024}$/u
 

@@ -6,11 +6,10 @@ const TICK_MS = 1000
 /** A longer time between two ticks is a pause. */
 const PAUSE_MS = 3000
 // Limit: pause of a manager that counts as a start. Beyond it: a shorter one counts only for its own time.
-// Listed under "Formats".
 const START_MS = 10_000
 /** A machine that has returned to a snapshot runs with the snapshot's time, until NTP corrects its clock. */
 // Limit: time before a long pause or a jump of the clock, whose reported removals suspend.
-// Beyond it: an older removal is only named. Listed under "Formats".
+// Beyond it: an older removal is only named.
 const UNCORRECTED_MS = 3_600_000
 const MAX_KEPT_PAUSES = 100
 

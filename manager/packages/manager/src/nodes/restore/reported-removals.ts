@@ -18,7 +18,7 @@ import { isKnownId, isUnremoved, type RemovalReport } from './judge-lists.ts'
 import { buildReusedTokenCommands, withSuspensionRecord } from './suspension.ts'
 
 // Limit: marks of restores, up to which the reported removal of an unknown id is stored.
-// Beyond it: it is kept until a restart. Listed under "Formats".
+// Beyond it: it is kept until a restart.
 const MAX_MARKS = 20_000
 
 /** The removal of a manager or an operator has further effects, so an operator decides on it. */

@@ -28,7 +28,7 @@ const EXPIRED_NODE_RECOVERY_WAIT_MS = 3_600_000 + RECONNECT_GRACE_MS
  * may really have stopped.
  */
 // Limit: delay of removals while all nodes seem to be cut off, or an expired node waits for the signer.
-// Beyond it: their time away counts again. Listed under "Members".
+// Beyond it: their time away counts again.
 const MAX_REMOVAL_DELAY_IN_OUTAGE_MS = 86_400_000
 /** A node whose certificate expired in a long outage may wait this long for an operator's approval. */
 const APPROVAL_WAIT_MS = 7 * 86_400_000

@@ -11,7 +11,7 @@ import {
 
 // A shorter value, such as a port or a user name, occurs in texts by chance.
 // Limit: a value that is masked for an operator with fewer rights. Allowed: at least `MIN_MASKED_CHARS` characters.
-// Beyond it: it is shown. Listed under "Secrets and tasks".
+// Beyond it: it is shown.
 export const MIN_MASKED_CHARS = 8
 /** A longer form is recognized by its start, its length, and this many characters that are spread over it. */
 const SAMPLED_CHARS = 64

@@ -12,7 +12,6 @@ import type { Caller } from '../caller-check.ts'
 type Credential = OperatorRemoval['credentials'][number]
 
 // Limit: names in the chain of a credential's makers. Beyond it: the most distant ones are left out.
-// Listed under "Formats".
 const MAX_MAKER_NAMES = 64
 
 /** Returns the record of the caller's certificate or join rule. Its makers may hold the caller's key. */

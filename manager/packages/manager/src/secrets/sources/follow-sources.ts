@@ -7,7 +7,6 @@ import { belongsToEndedTask } from './sourced-secrets.ts'
 import type { StoredValueReader } from './stored-values.ts'
 
 // Limit: time between two reads of a source of secrets. Beyond it: a change waits for the next read.
-// Listed under "Secrets and tasks".
 const SOURCE_POLL_INTERVAL_MS = 30_000
 /** At most this many secrets of ended tasks are removed in one log entry. */
 const REMOVALS_PER_COMMIT = 1_000

@@ -25,12 +25,11 @@ export interface RequestScheduler {
   readonly pauseMs: () => number
 }
 
-// Limit: answer of a source of secrets. Beyond it: `SOURCE_FAILED`. Listed under "Secrets and tasks".
+// Limit: answer of a source of secrets. Beyond it: `SOURCE_FAILED`.
 const ANSWER_TIMEOUT_MS = 10_000
 /** How long a request waits for a busy source before it fails. */
 const BUSY_SOURCE_TIMEOUT_MS = 10_000
 // Limit: pause that a source asks for by `Retry-After`. Beyond it: the source is asked again.
-// Listed under "Secrets and tasks".
 const LONGEST_PAUSE_MS = 3_600_000
 /**
  * The pauses for a busy source that does not say how long to wait. The last pause is shorter than

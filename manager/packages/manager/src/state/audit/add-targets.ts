@@ -4,10 +4,9 @@ import type { AuditCommand } from '../parts/audit-trail.ts'
 import { zoneOfRecord } from './record-zone.ts'
 import { type StatesAround, targetOf } from './targets.ts'
 
-// Limit: targets of one record. Beyond it: `omitted` counts the others. Listed under "Audit trail".
+// Limit: targets of one record. Beyond it: `omitted` counts the others.
 const MAX_TARGETS = 1000
 // Limit: one detail of a target. Allowed: `MAX_DETAIL_CHARS` characters. Beyond it: it is cut, and ends with `...`.
-// Listed under "Audit trail".
 const MAX_DETAIL_CHARS = 1024
 
 const shorten = (value: number | string): number | string =>

@@ -49,10 +49,9 @@ export type AuditEvent =
 
 export const AUDIT_GENERATION = 5
 
-// Limit: records that are kept. Beyond it: the oldest 250 are forgotten. Listed under "Audit trail".
+// Limit: records that are kept. Beyond it: the oldest 250 are forgotten.
 export const MAX_AUDIT_RECORDS = 100_000
 // Limit: JSON of all kept records. Allowed: `MAX_AUDIT_CHARS` characters. Beyond it: the oldest ones are forgotten.
-// Listed under "Audit trail".
 const MAX_AUDIT_CHARS = 64_000_000
 const RECORDS_PER_PAGE = 250
 /** Large records close a page early. Otherwise the records after the last page could exceed the limit by far. */

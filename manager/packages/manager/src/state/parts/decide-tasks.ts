@@ -62,17 +62,15 @@ export type TaskCommand =
   | { readonly type: 'set-history'; readonly limit: number }
 
 // Limit: command or `spec` of a task, with its templates and variables. Beyond it: `TASK_INVALID`.
-// Listed under "Secrets and tasks".
 const MAX_COMMAND_BYTES = 64 * 1024
 /**
  * The maximum number of tasks on one node. The limit is half of the changes that a node accepts in one assignment set.
  * The other half is reserved for secrets.
  */
 // Limit: tasks of a node, ended ones included. Beyond it: `NODE_FULL`; `openSecrets` refuses none.
-// Listed under "Secrets and tasks".
 const MAX_TASKS_PER_NODE = 50_000
 // Limit: ended tasks that are remembered. Allowed: 10,000, or `cluster update --task-history` up to `MAX_TASK_HISTORY`.
-// Beyond it: the first to have ended is forgotten. Listed under "Secrets and tasks".
+// Beyond it: the first to have ended is forgotten.
 const MAX_TASK_HISTORY = 100_000
 /**
  * After the task history limit was lowered, the end of a task removes at most this many older ended tasks. So the size

@@ -53,7 +53,6 @@ export type IssuerEvent =
  * each change of its unlock key. The serial number of each intermediate is needed until the intermediate expires.
  */
 // Limit: intermediates of a manager that have not ended. Beyond it: `TOO_MANY_INTERMEDIATES`.
-// Listed under "Certificates".
 export const MAX_LIVE_INTERMEDIATES = 64
 
 const EMPTY_ISSUER_RECORD: Omit<IssuerRecord, 'managerId'> = { pending: null, issued: [], isGone: false }

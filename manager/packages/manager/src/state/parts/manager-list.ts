@@ -48,7 +48,7 @@ export type ManagerListEvent =
  * The maximum number of managers. With more managers, a majority decision would be slower, but not safer. The list of
  * managers in a session message to a node has the same limit.
  */
-// Limit: managers. Beyond it: `TOO_MANY_MANAGERS`. Listed under "Members".
+// Limit: managers. Beyond it: `TOO_MANY_MANAGERS`.
 export const MAX_MANAGERS = 64
 
 /**

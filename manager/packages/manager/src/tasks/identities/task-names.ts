@@ -12,7 +12,7 @@ export interface TaskIdentityNames {
 }
 
 // Limit: `SERVICE.ZONE` of a task with a certificate. Allowed: `MAX_COMMON_NAME_CHARS` characters.
-// Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
+// Beyond it: `TASK_INVALID`.
 export const MAX_COMMON_NAME_CHARS = 64
 
 /** @throws ClusterError `IDENTITY_NOT_CONFIGURED` */

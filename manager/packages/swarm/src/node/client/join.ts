@@ -14,7 +14,7 @@ import { retryJoin } from './join-retries.ts'
 import { type LinkOptions, type ManagerLink, openManagerLink, runUnaryCall } from './manager-link.ts'
 import { fetchTrustBundle } from './trust-bundle.ts'
 
-// The manual's table "steps of a join":
+// Specification: steps of a join
 // - 1: `GetRootCACertificate` over TLS that is not verified yet. Our nodes send the digest that they want in the header
 //   `leastwise-trust-digest`. If the SHA-256 of the answer differs from the digest in the token, the join ends.
 // - 2: The node makes a P-256 key, and a certificate request in PEM.

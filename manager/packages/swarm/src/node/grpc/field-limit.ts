@@ -7,7 +7,7 @@ import { type FastPathCall, isBinaryGrpc, singleHeaderValue } from './fast-path-
 import { GRPC_PREFIX_BYTES, readMessageLength } from './request-body.ts'
 
 /** A field of two bytes takes hundreds of bytes when it is decoded. The statuses of 10,000 tasks fit into this limit. */
-// Limit: fields in a message to a manager. Beyond it: `REQUEST_TOO_LARGE`. Listed under "Node protocol".
+// Limit: fields in a message to a manager. Beyond it: `REQUEST_TOO_LARGE`.
 const MAX_REQUEST_FIELDS = 200_000
 const MIN_FIELD_BYTES = 2
 

@@ -38,7 +38,6 @@ export interface Http2ServerConnectionOptions {
  * because each reply uses far more memory than its few bytes.
  */
 // Limit: replies to pings, settings and refused calls that wait to be sent. Beyond it: the connection is closed.
-// Listed under "Node protocol".
 const MAX_UNSENT_REPLIES = 1024
 const UNREAD_REPLIES_ERROR = new Error('the peer asks for more replies than it reads')
 /**
@@ -46,7 +45,7 @@ const UNREAD_REPLIES_ERROR = new Error('the peer asks for more replies than it r
  * the sustained rate.
  */
 // Limit: calls on a connection that are reset or malformed. Allowed: `MAX_ABORTED_CALL_BURST`, and 33 more each second.
-// Beyond it: the connection is closed. Listed under "Node protocol".
+// Beyond it: the connection is closed.
 const MAX_ABORTED_CALL_BURST = 1000
 const ALLOWED_ABORTED_CALLS_PER_MS = 0.033
 /** How long the peer has to close a connection that has ended, in milliseconds. */

@@ -37,7 +37,7 @@ export type ConnectionEndpoints = Pick<Socket, 'localPort' | 'remoteAddress' | '
  */
 // Limit: callers that are not known yet, from all addresses.
 // Allowed: `MAX_UNAUTHENTICATED_CONNECTIONS`, or the number for one address if that is more.
-// Beyond it: `CONNECTIONS_TOO_MANY`: one of them is disconnected. Listed under "Connections to a manager".
+// Beyond it: `CONNECTIONS_TOO_MANY`: one of them is disconnected.
 export const MAX_UNAUTHENTICATED_CONNECTIONS = 2048
 
 /**

@@ -25,7 +25,6 @@ const OVERLOAD_WAIT_MS = 2000
 
 /** No node waits longer for its handshake. */
 // Limit: wait of a TLS handshake at an overloaded manager. Beyond it: the connection is closed.
-// Listed under "Node protocol".
 const MAX_QUEUED_MS = 60_000
 
 /**

@@ -14,13 +14,11 @@ interface QuotaLimits {
  * certificate request with a JWT of 16 KiB.
  */
 const UNAUTHENTICATED_PEER_QUOTA: QuotaLimits = {
-  // Limit: open calls of a caller that is not known yet. Beyond it: the call is refused. Listed under "Node protocol".
+  // Limit: open calls of a caller that is not known yet. Beyond it: the call is refused.
   calls: 4,
   // Limit: requests being read or worked on, of a caller that is not known yet. Beyond it: `REQUEST_TOO_LARGE`.
-  // Listed under "Node protocol".
   bytes: 18_432,
   // Limit: time for a request to arrive, from a caller that is not known yet. Beyond it: the call is refused.
-  // Listed under "Node protocol".
   requestMs: 10_000,
 }
 
@@ -30,9 +28,9 @@ const UNAUTHENTICATED_PEER_QUOTA: QuotaLimits = {
  */
 const nodeQuotaLimits = (calls: number): QuotaLimits => ({
   calls,
-  // Limit: requests being read or worked on, of a node. Beyond it: `REQUEST_TOO_LARGE`. Listed under "Node protocol".
+  // Limit: requests being read or worked on, of a node. Beyond it: `REQUEST_TOO_LARGE`.
   bytes: 2 * MAX_REQUEST_BYTES,
-  // Limit: time for a request to arrive, from a node. Beyond it: the call is refused. Listed under "Node protocol".
+  // Limit: time for a request to arrive, from a node. Beyond it: the call is refused.
   requestMs: 60_000,
 })
 

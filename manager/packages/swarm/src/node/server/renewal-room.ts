@@ -8,7 +8,6 @@ const RENEWAL_MS = 60_000
 // Limit: connections for renewals, above `--max-connections`.
 // Allowed: a quarter of that number, but at least `MIN_ROOM`.
 // Beyond it: `CONNECTIONS_TOO_MANY`: one of them is closed, and its node tries again.
-// Listed under "Connections to a manager".
 const MIN_ROOM = 64
 const ROOM_FRACTION = 0.25
 

@@ -31,7 +31,7 @@ const releasedClaimsOf = (server: Server & { [RELEASED]?: Set<PathClaim> }): Set
   (server[RELEASED] ??= new Set())
 
 // Limit: time for which a closed manager refuses tunnels on the application's server.
-// Beyond it: the application gets them, and can forward them. Listed under "Connections to a manager".
+// Beyond it: the application gets them, and can forward them.
 const LATE_UPGRADE_MS = 10_000
 const UNANSWERED_CHECK_MS = 1000
 

@@ -7,7 +7,7 @@ export type TunnelService = 'nodes' | 'operators'
 /** The WebSocket subprotocol that selects a service. */
 export const subprotocolOf = (service: TunnelService): string => `leastwise.${service}.v1`
 
-// Limit: one WebSocket message. Beyond it: the connection is closed. Listed under "Node protocol".
+// Limit: one WebSocket message. Beyond it: the connection is closed.
 const MAX_MESSAGE_BYTES = 65_536
 
 type WebSocketOptionName = 'autoPong' | 'maxBufferedChunks' | 'maxFragments' | 'maxPayload' | 'perMessageDeflate'

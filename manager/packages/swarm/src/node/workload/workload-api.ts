@@ -9,9 +9,9 @@ import { Http2ServerConnection } from '../http2/connection.ts'
 import { WORKLOAD_METHODS } from './workload-methods.ts'
 import type { WorkloadSource } from './workload-source.ts'
 
-// Limit: open calls on one connection to the Workload API. Beyond it: further calls wait. Listed under "Formats".
+// Limit: open calls on one connection to the Workload API. Beyond it: further calls wait.
 const MAX_CALLS = 32
-// Limit: a request to the Workload API. Beyond it: the call is refused. Listed under "Formats".
+// Limit: a request to the Workload API. Beyond it: the call is refused.
 const MAX_REQUEST_BYTES = 16 * 1024
 const MAX_HEADER_BYTES = 8 * 1024
 const REQUEST_TIMEOUT_MS = 10_000

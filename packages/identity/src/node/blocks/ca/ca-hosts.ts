@@ -25,7 +25,7 @@ import { parseRequest, requestIn } from './read-request.ts'
 import { checkExposedPeer } from './renew-peer.ts'
 
 /** An evicted node keeps its host names for this long. Web servers outlast an outage of almost half of it. */
-// Limit: longest lifetime of a certificate of `watchHostCertificate`. Listed under "Certificates".
+// Limit: longest lifetime of a certificate of `watchHostCertificate`.
 const HOST_LIFETIME_MS = 7 * 86_400_000
 const GRANT = { hosts: 'anything', lifetimeMs: 'a whole number?' } as const
 

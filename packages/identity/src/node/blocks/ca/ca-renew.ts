@@ -30,7 +30,7 @@ import { lastRequestOf } from './stand-ins.ts'
 
 /** A captured request gives its thief no key. But without this limit, a replay would keep a dead node a member. */
 // Limit: difference between the clocks of `openCa` and of an expired node that returns.
-// Beyond it: `RECOVERY_CHALLENGE_EXPIRED`. Listed under "Certificates".
+// Beyond it: `RECOVERY_CHALLENGE_EXPIRED`.
 const MAX_RETURN_SKEW_MS = 3_600_000
 
 /** Returns the checked option `graceMs`: how long after its expiry a worker may still return. */

@@ -16,7 +16,7 @@ import type { CaGrant } from './ca-types.ts'
 
 /** A node renews at half of the lifetime, and at most once in five seconds. */
 // Limit: lifetime of a node's certificate from `openCa`. Allowed: at least `MIN_CA_LIFETIME_MS`; 90 days unless set.
-// Beyond it: `LIFETIME_TOO_SHORT`. Listed under "Certificates".
+// Beyond it: `LIFETIME_TOO_SHORT`.
 export const MIN_CA_LIFETIME_MS = 10_000
 
 export function checkLifetime(lifetimeMs: number): void {

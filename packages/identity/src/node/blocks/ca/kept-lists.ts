@@ -15,11 +15,9 @@ import { type ListHistory, type ListStep, markOf } from './list-history.ts'
 
 /** This is an hour less than the life of a list, so the machines turn to another server while theirs is valid. */
 // Limit: age of a list that a server gives while the `Signer` of its root fails. Beyond it: it delivers no secrets.
-// Listed under "Certificates".
 const MAX_AGE_MS = 82_800_000
 // Limit: wait of a machine's request for a list from a `Signer`.
 // Beyond it: it gets the last list if that is still true, or else fails. The signing goes on.
-// Listed under "Certificates".
 const WAIT_MS = 10_000
 /** How long a failed signer is not asked again, in real time. It depends on whether a kept list can answer. */
 const REST_MS = { withList: 60_000, without: 1000 }

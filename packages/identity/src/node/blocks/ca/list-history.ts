@@ -9,15 +9,15 @@ import { encodeListRoots } from '../list-roots.ts'
 
 // A mark is a text of two fields, without a separator. The table gives them in their order.
 
-// The manual's table "mark of the list of a CA":
+// Specification: mark of the list of a CA
 // - hash: 12 hex digits, from the number, the evictions and the roots of the list. The number alone would not do,
 //   because a restored CA can repeat it
 // - hour: the hour of signing since 1970, in 6 hex digits. So the mark of an unchanged list changes once an hour
 
 // Limit: changes of the list of `openCa` that a machine may miss.
-// Beyond it: it gets the whole list, as after each start. Listed under "Formats".
+// Beyond it: it gets the whole list, as after each start.
 const KEPT_LISTS = 1024
-// Limit: evictions of `openCa` that a machine may miss. Beyond it: it gets the whole list. Listed under "Formats".
+// Limit: evictions of `openCa` that a machine may miss. Beyond it: it gets the whole list.
 const KEPT_ENTRIES = 4096
 
 const HASH_LENGTH = 12

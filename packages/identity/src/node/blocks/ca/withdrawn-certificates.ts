@@ -22,7 +22,6 @@ import type { CaEvent, CaState, CaTimes } from './ca-events.ts'
 
 /** The eviction list has room for 2 ** 20 entries. Its last sixteenth stays free for `evict` and `setRole`. */
 // Limit: evictions at which no renewal may replace a valid certificate. Beyond it: `EVICTIONS_FULL`.
-// Listed under "Members".
 const MAX_BEFORE_RENEWAL: number = 15 * 2 ** 16
 
 /** The position of the oldest certificate in a record. The next certificate pushes it out of a full record. */

@@ -47,7 +47,6 @@ interface HostRenewal {
 }
 
 // Limit: wait of `watchHostCertificate` for the CA at a start. Beyond it: it uses the stored certificate.
-// Listed under "Certificates".
 const START_TIMEOUT_MS = 5000
 
 /**

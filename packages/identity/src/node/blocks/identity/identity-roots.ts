@@ -94,7 +94,7 @@ export interface ConfirmingIdentity extends Pick<Trigger, 'wake'> {
   readonly onFailed: (error: unknown) => void
 }
 
-// Limit: time for the open requests of `openIdentity` in a root rotation. Listed under "Certificates".
+// Limit: time for the open requests of `openIdentity` in a root rotation.
 const DRAIN_MS = 30_000
 const DRAIN_POLL_MS = 25
 /** A confirmation is repeated while the rotation lasts, because a restored CA may have lost it. */

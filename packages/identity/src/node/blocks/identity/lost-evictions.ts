@@ -6,7 +6,7 @@ import { emitWarning } from '@leastwise/base/node'
 import type { Eviction } from '../../../eviction/eviction.ts'
 import { createTrigger, type Trigger } from '../../../renewal/trigger.ts'
 
-// Limit: newest evictions whose loss an `openIdentity` notices. Listed under "Members".
+// Limit: newest evictions whose loss an `openIdentity` notices.
 const MAX_LOST = 256
 
 type NodeEvictions = readonly (Eviction & { readonly kind: 'node' })[]

@@ -17,7 +17,7 @@ export type SecretSource =
 
 const OTHERS = 0o077
 // Ten shares or a passphrase are much shorter. A longer file is the wrong file.
-// Limit: file with a secret for `leastwise-log`. Beyond it: it is refused. Listed under "A log of your own".
+// Limit: file with a secret for `leastwise-log`. Beyond it: it is refused.
 const MAX_SECRET_BYTES = 8192
 const UNLOCK_KEY = /^SWMKEY-1-([A-Za-z0-9+/]{43})$/
 

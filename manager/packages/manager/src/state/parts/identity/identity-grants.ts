@@ -50,10 +50,10 @@ export type IdentityGrantEvent =
   | ({ readonly type: 'identity-revoked'; readonly at: number } & GrantName)
   | ({ readonly type: 'past-grants-kept' } & PastGrants)
 
-// Limit: identities that are granted to one zone. Beyond it: `USAGE`. Listed under "Secrets and tasks".
+// Limit: identities that are granted to one zone. Beyond it: `USAGE`.
 const MAX_GRANTS_PER_ZONE = 256
 // Limit: revoked identities, and removed nodes with identities, that `blast-radius` remembers.
-// Allowed: `MAX_PAST_ENTRIES` of each. Beyond it: the oldest is forgotten. Listed under "Secrets and tasks".
+// Allowed: `MAX_PAST_ENTRIES` of each. Beyond it: the oldest is forgotten.
 const MAX_PAST_ENTRIES = 1000
 const LONGEST_LIFETIME_MS = 86_400_000
 const GRANT_OVERHEAD_BYTES = 128

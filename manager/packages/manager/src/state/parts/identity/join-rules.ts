@@ -109,10 +109,10 @@ const REUSABLE_JWTS_GENERATION = 5
 /** The first generation whose managers know `checksGitHubEvent`. An older manager would ignore that field. */
 export const GITHUB_EVENT_CHECK_GENERATION = 4
 
-// Limit: lead of the issuer's clock. Beyond it: `JOIN_JWT_REJECTED`. Listed under "Join rules".
+// Limit: lead of the issuer's clock. Beyond it: `JOIN_JWT_REJECTED`.
 export const MAX_ISSUER_CLOCK_AHEAD_MS = 60_000
 
-// Limit: time from `iat` to `exp` of a JWT. Beyond it: `JOIN_JWT_REJECTED`. Listed under "Join rules".
+// Limit: time from `iat` to `exp` of a JWT. Beyond it: `JOIN_JWT_REJECTED`.
 export const MAX_JWT_LIFETIME_MS = 86_400_000
 
 /**
