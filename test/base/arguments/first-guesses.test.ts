@@ -75,7 +75,7 @@ const GUESSES: readonly (readonly [string, string, (...given: never[]) => unknow
     node.openSigner(explicitCurve),
     ports,
   ],
-  ['ports for a renewal', '(certificate, Date.now, Math.random())', identity.renewalDelay, certificate, ports],
+  ['ports for a renewal', '(certificate, Date.now(), Math.random())', identity.renewalDelay, certificate, ports],
   ["Node's certificate for a renewal", 'parseCertificate', identity.renewalDelay, new X509Certificate(pem), 0, 0.5],
   ['minting with the role first', '(registry, { role }, options)', tokens.mintJoinToken, { role: 'worker' }, ports],
   ['minting without ports', 'systemPorts', tokens.mintJoinToken, initial, { role: 'worker' }],
