@@ -15,9 +15,7 @@ export const MAX_EVICTION_LIST_LIFE_MS: typeof MAX_EVICTION_LIST_LIFETIME_MS = M
 /** Former name of {@link MIN_RENEWAL_SPACING_MS}. @deprecated Use the new name. */
 export const POKE_SPACING_MS: typeof MIN_RENEWAL_SPACING_MS = MIN_RENEWAL_SPACING_MS
 
-interface FormerTrigger extends Pick<Trigger, 'wake'> {
-  readonly poke: () => void
-}
+type FormerTrigger = Pick<Trigger, 'wake'> & { readonly poke: () => void }
 
 /** Former name of {@link Trigger}, with `poke` in place of `request`. @deprecated Use the new name. */
 export type Poke = FormerTrigger

@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -7,17 +8,28 @@ import { ROOT } from '../../architecture/repository.ts'
 import { describePeer } from '../support/needs.ts'
 import { BUILD_LIMIT_MS, installProject, lacksPackage } from '../support/user-project.ts'
 
-const CALLS = {
-  'identity/node': ['openCa', 'openIdentity'],
-  'tokens/node': ['openJoinTokens'],
-  'secrets/node': ['openSecrets', 'receiveSecrets', 'openTmpfsMount'],
-  'raftlog/node': ['openJournal', 'openRaftStorage', 'openLog'],
-  'trust/node': ['openWorkCheck'],
+const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { readonly exports: object }
+const ENTRIES = Object.keys(exports)
+  .filter((subpath) => /^\.\/(identity|raftlog|secrets|tokens|trust)(\/|$)/.test(subpath))
+  .map((subpath) => `leastwise${subpath.slice(1)}`)
+
+const isCall = (value: unknown): boolean => typeof value === 'function' && !String(value).startsWith('class')
+
+/** Lists the functions of an entry point, and the methods of its objects, such as `tokenRegistry.decide`. */
+function callsOf(loaded: object): readonly string[] {
+  return Object.entries(loaded).flatMap(([name, value]: [string, unknown]) => {
+    if (isCall(value)) return [name]
+    if (typeof value !== 'object' || value === null) return []
+    const methods = Object.entries(value).filter(([, member]) => isCall(member))
+    return methods.map(([method]) => `${name}.${method}`)
+  })
 }
 
-const libraryOf = (entry: string, calls: readonly string[]): string => `import * as sdk from 'leastwise/${entry}'
-  const retry = <Args extends unknown[], Result>(call: (...args: Args) => Result) => (...args: Args) => call(...args)
-  ${calls.map((call) => `export const ${call} = retry(sdk.${call})`).join('\n')}`
+const wrapperOf = (call: string): string => call.replace('.', '_')
+
+const libraryOf = (entry: string, calls: readonly string[]): string => `import * as sdk from '${entry}'
+  const retry = <Args extends any[], Result>(call: (...args: Args) => Result) => (...args: Args) => call(...args)
+  ${calls.map((call) => `export const ${wrapperOf(call)} = retry(sdk.${call}!)`).join('\n')}`
 
 describePeer('a library that wraps our calls in a generic function', lacksPackage(), () => {
   let project = ''
@@ -28,7 +40,9 @@ describePeer('a library that wraps our calls in a generic function', lacksPackag
   afterAll(() => rmSync(project, { recursive: true, force: true }))
 
   // Each entry point gets a run of its own, because another import could load the types that it lacks.
-  it.each(Object.entries(CALLS))('emits declarations for %s that name only entry points', (entry, calls) => {
+  it.each(ENTRIES)('emits declarations for each call of %s that name only entry points', (entry) => {
+    const calls = callsOf(createRequire(join(project, 'package.json'))(entry) as object)
+    expect(calls).not.toEqual([])
     writeFileSync(join(project, 'library.mts'), libraryOf(entry, calls))
     const compiler = join(ROOT, 'node_modules/typescript-native/bin/tsc')
     const flags = ['--declaration', '--emitDeclarationOnly', '--strict', '--skipLibCheck', '--module', 'nodenext']
@@ -38,7 +52,7 @@ describePeer('a library that wraps our calls in a generic function', lacksPackag
     })
     expect({ stdout, status }).toEqual({ stdout: '', status: 0 })
     const declarations = readFileSync(join(project, 'library.d.mts'), 'utf8')
-    for (const call of calls) expect(declarations).toContain(`export declare const ${call}:`)
+    for (const call of calls) expect(declarations).toContain(`export declare const ${wrapperOf(call)}:`)
     expect(declarations).not.toContain('dist/')
   })
 })
