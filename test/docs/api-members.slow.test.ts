@@ -36,7 +36,7 @@ it.each(PACKAGES)(
   'the API pages of %s have each member of each interface and type alias, with its type and comment',
   (name) => {
     const pages = readdirSync(join(ROOT, 'docs/api'))
-      .filter((page) => page.startsWith(name))
+      .filter((page) => page.startsWith(name) || page === 'shared.md')
       .map((page) => lettersOf(readFileSync(join(ROOT, 'docs/api', page), 'utf8')))
     const members = entryPointsOf(name)
       .flatMap((file) => checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)!)!))
@@ -54,6 +54,6 @@ it('shows only the first signature of a call', () => {
   const page = readFileSync(join(ROOT, 'docs/api/identity-node.md'), 'utf8')
   expect(page.match(/^open(Ca|Identity)\b.*/gm)).toEqual([
     'openCa(options: OpenCaOptions): Promise<OpenCa>',
-    'openIdentity(options: AnyIdentityOptions): Promise<OpenIdentity>',
+    'openIdentity(options): Promise<OpenIdentity>',
   ])
 })

@@ -28,12 +28,12 @@ function childrenOf(node) {
   return children
 }
 
-const print = (node) =>
+export const print = (node) =>
   oneLine(printer.printNode(ts.EmitHint.Unspecified, node, node.getSourceFile()))
     .replaceAll(/\b(export|override|async) (?=[\w[*])|readonly (?=\w+(\??:| =))|;(?= \}|$)/g, '')
     .replaceAll('<ArrayBufferLike>', '')
 
-const asCode = (text) => (text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``)
+export const asCode = (text) => (text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``)
 
 /** The declaration of a member or a type, without its body. */
 function headOf(node) {
@@ -64,7 +64,16 @@ export function shownDeclarations({ declarations }) {
   return visible.filter((node) => !ts.isFunctionDeclaration(node) || node === firstSignature)
 }
 
-/** Our own types that the declarations of a symbol name. */
+/** These inner types exist only for the compiler. The table of options says what they allow, so they get no section. */
+export const COMPILER_TYPES = [
+  'AnyIdentityOptions',
+  'AtUrl',
+  'FetchedToken',
+  'UncheckedRequest',
+  'WithUncheckedResults',
+]
+
+/** Our own types that the declarations of a symbol name. A type for the compiler stands for those that it names. */
 export function typesUsedBy(symbol, checker) {
   const namesIn = (node) => [
     ...(ts.isTypeReferenceNode(node) ? [node.typeName] : []),
@@ -75,6 +84,7 @@ export function typesUsedBy(symbol, checker) {
     .flatMap(namesIn)
     .flatMap((name) => checker.getSymbolAtLocation(name) ?? [])
     .map((each) => resolveAlias(each, checker))
+    .flatMap((each) => (COMPILER_TYPES.includes(each.name) ? typesUsedBy(each, checker) : each))
   return [...new Set(used)].filter((each) => each !== symbol && isType(each) && isOurs(each))
 }
 
@@ -108,9 +118,10 @@ function describeMethod(node, receivers) {
  * Returns the paragraphs of a type's section. Each method gets a heading, and each other member a list item.
  *
  * @param links - Leads to the types that it uses.
+ * @param origin - Names the entry points that export it, if its page does not.
  * @param receivers - The names before the dot in the heading of a method.
  */
-export function describeType(name, symbol, checker, { links, receivers }) {
+export function describeType(name, symbol, checker, { links, origin, receivers }) {
   const declarations = symbol.declarations.filter((node) => !ts.isVariableDeclaration(node))
   const { description, examples, notes } = readComment({ declarations })
   const head = headOf(declarations[0])
@@ -118,6 +129,7 @@ export function describeType(name, symbol, checker, { links, receivers }) {
   return [
     `### Type \`${name}\``,
     description,
+    origin,
     ...notes,
     !/^interface \w+$/.test(head) && asCode(head),
     ...examples,

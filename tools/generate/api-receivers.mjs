@@ -21,11 +21,11 @@ const VARIABLES = {
   ZoneClients: 'identity',
 }
 
-/** The blocks of each package. They share the type `BlockMethods`. */
-const BLOCKS = { identity: ['ca', 'identity'], secrets: ['secrets'], tokens: ['tokens'] }
+/** The blocks that have the type `BlockMethods`. */
+const BLOCKS = ['ca', 'identity', 'secrets', 'tokens']
 
 /** Returns the names before the dot of a type's methods. */
-export function receiversOf(typeName, packageName) {
-  if (typeName === 'BlockMethods' && packageName in BLOCKS) return BLOCKS[packageName]
+export function receiversOf(typeName) {
+  if (typeName === 'BlockMethods') return BLOCKS
   return [VARIABLES[typeName] ?? typeName.replace(/^./, (first) => first.toLowerCase())]
 }

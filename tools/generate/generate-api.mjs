@@ -13,6 +13,7 @@ import { findHomes } from './api-homes.mjs'
 import { membersOf, readEntryPoints } from './api-model.mjs'
 import { describeOperations } from './api-operations.mjs'
 import { createPageWriter, hasExample } from './api-pages.mjs'
+import { SHARED_FILE } from './api-places.mjs'
 import { root, table } from './page.mjs'
 
 const SDK_FOLDER = 'docs/api'
@@ -42,7 +43,7 @@ const pages = new Map([
 const mainCalls = topics.flatMap(({ calls }) => calls.map(({ declaration }) => declaration))
 const requests = describeOperations(exported)
 const homeOf = findHomes(mainCalls, pages, requests)
-const lowerEntryPoints = await readLowerEntryPoints()
+const { lowerEntryPoints, sharedText } = await readLowerEntryPoints()
 
 const stores = entryPoints.find(({ specifier }) => specifier === 'leastwise/stores')
 const storePages = stores.exports.map((each) => pages.get(each))
@@ -90,6 +91,7 @@ for (const { specifier, exports } of entryPoints) {
   )
 }
 for (const { specifier, text } of lowerEntryPoints) add(entryPointFile(specifier), () => `# ${specifier}\n\n${text}`)
+files.set(`${SDK_FOLDER}/${SHARED_FILE}`, `${HEADER}\n\n# What the four packages share\n\n${sharedText}\n`)
 
 const ofTrust = lowerEntryPoints.filter(({ specifier }) => specifier.split('/')[1] === 'trust')
 const fronts = lowerEntryPoints.filter((each) => each.calls.length > 0 && !ofTrust.includes(each))
@@ -115,6 +117,8 @@ files.set(
 Each package has its pure calls in its main entry point, and its blocks in \`/node\`. These pages have the signature and an example of each call, and each type with its options or methods.
 
 ${listEntryPoints(fronts)}
+
+The stores, and the other calls and types that several packages have, are on [one shared page](${SHARED_FILE}).
 
 ### Their parts
 

@@ -9,6 +9,8 @@ const CODE_OR_LINK = /^```[\s\S]*?^```|!?\[((?:`[^`\n]*`|[^[\]`\n])*)\]\((?!\w+:
 const INSTALL = 'docs/blocks/one-package.md'
 /** Each block refers to these pages for its codes, its limits and its attackers. */
 const SHARED = ['errors', 'limits', 'threat-model'].map((page) => `docs/reference/${page}.md`)
+/** It has the calls and types that several packages have. */
+const SHARED_API = 'docs/api/shared.md'
 const SMALL_IMPORT = /from 'leastwise\/(?=(identity|tokens|raftlog|secrets)[/'])/g
 const OTHER_PAGES = '\nThe other pages of the manual are in the folder `docs` of the package `leastwise`.\n'
 
@@ -32,7 +34,7 @@ export function ownPages(root, name) {
   const needed = [...blocks].flatMap(manualLinksOf)
   // The set grows during the iteration.
   for (const page of blocks) for (const target of manualLinksOf(page).filter(isOfBlock)) blocks.add(target)
-  const all = [INSTALL, ...SHARED, ...topics, ...needed, ...blocks, ...entryPoints]
+  const all = [INSTALL, ...SHARED, ...topics, ...needed, ...blocks, ...entryPoints, SHARED_API]
   const places = new Map([[readme, 'README.md'], ...all.map((page) => [page, page])])
 
   const relink = (page) =>

@@ -73,11 +73,14 @@ export type FetchToken = (options: {
 /** Options of {@link openIdentity} for a node that fetches its token when it needs one. */
 export interface FetchedTokenOptions extends Omit<UrlIdentityOptions, 'token'> {
   /**
-   * The join token, or a function that returns one. The function is called for each attempt to join, and not while the
-   * node can keep its stored identity.
+   * With `url`, you can give a function that returns the join token. It is called for each attempt to join, and not
+   * while the node can keep its stored identity.
    */
   readonly token: FetchToken | UrlIdentityOptions['token']
-  /** The CA's root in PEM. With it, the function `token` may return any credential for your `redeem`, such as a JWT. */
+  /**
+   * If `token` is a function, only a root in PEM is allowed. With that root, the function may return any credential for
+   * your `redeem`, such as a JWT.
+   */
   readonly trustBundle?: string | Uint8Array | undefined
 }
 
