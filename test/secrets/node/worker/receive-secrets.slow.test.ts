@@ -168,7 +168,7 @@ describe('receiveSecrets', () => {
         : Buffer.from(await secrets.assignments(identity))
     const { errors } = startReceiver({ identity, ask, clock })
     await clock.advance(30_000)
-    expect([signals[0]?.aborted, errors]).toMatchObject([true, [{ name: 'TimeoutError' }]])
+    expect([signals[0]?.aborted, errors]).toMatchObject([true, [{ name: 'TimeoutError', code: 'MANAGER_UNREACHABLE' }]])
     expect(errors[0]?.message).toContain('ask has had no answer')
     const began = clock.now()
     await until('five calls', async () => await clock.advance(100).then(() => signals.length >= 5))

@@ -1,7 +1,15 @@
 // A machine's request for a certificate, in a join or a renewal. The machine does not trust the response: it uses a
 // certificate only if that is for its own key, leads to its trusted roots, and is valid now.
 
-import { awaitUnlessAborted, checkOption, equalBytes } from '@leastwise/base'
+import {
+  awaitUnlessAborted,
+  type Clock,
+  checkOption,
+  createDeadline,
+  equalBytes,
+  type JoinedSignal,
+  timeoutError,
+} from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { type NodeSubject, parseNodeSubject } from '../../certificate/node-identity.ts'
 import type { Validity } from '../../certificate/validity.ts'
@@ -28,6 +36,12 @@ export interface Credentials extends TlsIdentity, NodeSubject, Validity {
 
 /** How long a download of the trust bundle, a join or a renewal may take. */
 export const REQUEST_TIMEOUT_MS = 60_000
+
+/** Limits the time of one such request. Its timeout has the code of each other outage. */
+export function createRequestDeadline(signal: AbortSignal | undefined, clock: Pick<Clock, 'sleep'>): JoinedSignal {
+  const message = `the operation timed out after ${REQUEST_TIMEOUT_MS / 1000} seconds; check the server and the network`
+  return createDeadline(signal, REQUEST_TIMEOUT_MS, clock, () => timeoutError('MANAGER_UNREACHABLE', message))
+}
 
 export function leafOf([leaf]: readonly Certificate[]): Certificate {
   if (leaf === undefined) throw new TypeError('a parsed chain is never empty')

@@ -9,7 +9,7 @@
 // - Without a known base, it gets the whole list. So the base `undefined` stands for the whole list.
 // - A kept list of either kind is up to date if the CA has added no entry since it was signed.
 
-import { asError } from '@leastwise/base'
+import { asError, timeoutError } from '@leastwise/base'
 import { emitWarning, waitAtMost } from '@leastwise/base/node'
 import { type ListHistory, type ListStep, markOf } from './list-history.ts'
 
@@ -51,7 +51,7 @@ async function withTimeLimit(signing: Promise<MarkedList>): Promise<MarkedList> 
   const settled = signing.then((list) => (outcome.list = list))
   await waitAtMost(settled, WAIT_MS)
   if (outcome.list !== undefined) return outcome.list
-  throw new DOMException(`the signer of the root has had no result in ${WAIT_MS / 1000} seconds`, 'TimeoutError')
+  throw timeoutError('SIGNER_FAILED', `the signer of the root has had no result in ${WAIT_MS / 1000} seconds`)
 }
 
 /** Returns the kept list that can answer a request without the signer, if there is one. */

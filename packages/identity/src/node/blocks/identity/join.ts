@@ -3,14 +3,13 @@
 //
 // For a machine that has joined already, `unknownRootsIn` compares the roots in its options with those that it knows.
 
-import { createDeadline } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
 import type { Clock } from '../../../ports.ts'
 import { parseTrustBundle, verifyTrustBundleRoots } from '../../../verifying/trust-bundle.ts'
 import { createPendingKey } from '../../keys/next-key.ts'
 import { systemVerifier } from '../../keys/signer.ts'
 import type { ManagerTrust } from '../../tls/manager-check.ts'
-import { type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from '../credentials.ts'
+import { type Credentials, createRequestDeadline, requestCredentials } from '../credentials.ts'
 import { readPem } from '../given-files.ts'
 import { warnOfIgnoredAgent } from '../ignored-agent.ts'
 import type { IdentityFile } from './identity-file.ts'
@@ -49,7 +48,7 @@ export async function joinAndSave(
 ): Promise<Credentials> {
   if (source === undefined || join === undefined)
     throw new TypeError('openIdentity: this machine has not joined yet; give trustBundle and join')
-  using deadline = createDeadline(undefined, REQUEST_TIMEOUT_MS, clock)
+  using deadline = createRequestDeadline(undefined, clock)
   const { signal } = deadline
   const obtainedBundle = await obtainTrustBundle(source, token, signal)
   const trustBundle = withoutFormerRoots(obtainedBundle, file)

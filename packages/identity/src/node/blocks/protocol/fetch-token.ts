@@ -1,15 +1,15 @@
 // Gets a join token from a function of the host. A function that hangs or returns no token fails the attempt.
 
-import { awaitUnlessAborted, type Clock, checkOption, createDeadline, decodeText, OPTION_TYPES } from '@leastwise/base'
+import { awaitUnlessAborted, type Clock, checkOption, decodeText, OPTION_TYPES } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
-import { REQUEST_TIMEOUT_MS } from '../credentials.ts'
+import { createRequestDeadline } from '../credentials.ts'
 import type { FetchToken } from '../identity/identity-types.ts'
 
 /**
  * Calls the function of the option `token`. The wait ends with the signal or the time limit, even if the call hangs.
  */
 export async function fetchToken(token: FetchToken, stopped: AbortSignal | undefined, clock: Clock): Promise<string> {
-  using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
+  using deadline = createRequestDeadline(stopped, clock)
   const { signal } = deadline
   signal.throwIfAborted()
   const fetchedToken = await awaitUnlessAborted(Promise.resolve(token({ signal })), signal)

@@ -5,10 +5,10 @@
 // earlier list had it and a later one lacks it, as after a restore of the CA. The machine reports such ids in the field
 // `lost`, so that the server can warn its operator.
 
-import { asError, type Clock, createBackoff, createDeadline, errorCodeOf, readMonotonic } from '@leastwise/base'
+import { asError, type Clock, createBackoff, errorCodeOf, readMonotonic } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
 import { sleepOrWake } from '../../../renewal/sleep-or-wake.ts'
-import { REQUEST_TIMEOUT_MS } from '../credentials.ts'
+import { createRequestDeadline } from '../credentials.ts'
 import type { IdentityEvictions } from '../identity/identity-evictions.ts'
 import type { Identity } from '../identity/identity-types.ts'
 import type { Message } from './messages.ts'
@@ -47,7 +47,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
   let lastWarning = ''
 
   const fetchList = async (): Promise<void> => {
-    using deadline = createDeadline(signal, REQUEST_TIMEOUT_MS, clock)
+    using deadline = createRequestDeadline(signal, clock)
     const lostIds = lost.ids()
     const { evictions, held: newMark } = await parts.ask({ held: heldMark, lost: lostIds }, deadline.signal)
     reportedIds = lostIds.join()
