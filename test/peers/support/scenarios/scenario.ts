@@ -5,15 +5,26 @@ import { syncBuiltinESMExports } from 'node:module'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { errorCodeOf } from '@leastwise/base'
+import type * as pureIdentity from '@leastwise/identity'
 import type * as identity from '@leastwise/identity/node'
+import type * as pureRaftlog from '@leastwise/raftlog'
 import type * as raftlog from '@leastwise/raftlog/node'
 import type * as secrets from '@leastwise/secrets/node'
+import type * as pureSecrets from '@leastwise/secrets/parts'
+import type * as pureTokens from '@leastwise/tokens'
+import type * as tokens from '@leastwise/tokens/node'
 import type * as trust from '@leastwise/trust/node'
 import type { Dice } from '../../../support/dice.ts'
 
 /** The calls of one release that the scenarios use. */
 export type Release = Pick<typeof identity, 'openCa' | 'openIdentity'> &
-  Pick<typeof raftlog, 'openJournal'> &
+  Pick<typeof pureIdentity, 'issueCertificate' | 'issueHostCertificate' | 'openAuthority' | 'selfSignedRoot'> &
+  Pick<typeof pureIdentity, 'parseCsr' | 'renewalDelay' | 'verifyPeer'> &
+  Pick<typeof tokens, 'openJoinTokens'> &
+  Pick<typeof pureTokens, 'mintJoinToken' | 'redeemJoinToken' | 'tokenRegistry'> &
+  Pick<typeof raftlog, 'openJournal' | 'openRaftStorage'> &
+  Pick<typeof pureRaftlog, 'openEnvelope'> &
+  Pick<typeof pureSecrets, 'deliver' | 'memoryMount' | 'planDelivery' | 'withdraw' | 'withdrawExcept'> &
   Pick<typeof secrets, 'openSecrets' | 'receiveSecrets'> &
   Pick<typeof trust, 'createPublisher' | 'openPublisher'>
 
@@ -59,6 +70,12 @@ export class Trace {
   /** Replaces each random id of 16 hexadecimal digits by its name. */
   withNamedIds(text: string): string {
     return text.replaceAll(/\b[0-9a-f]{16}\b/g, (id) => this.nameOf(id))
+  }
+
+  /** Replaces each id of a node or a token, and each serial number, in the lines so far. */
+  nameLongIds(): void {
+    for (const [index, line] of this.lines.entries())
+      this.lines[index] = line.replaceAll(/\b[0-9a-z]{25,}\b/g, (id) => this.nameOf(id))
   }
 
   /** Notes how a call ends, and returns its result. After an error, it returns undefined. */
