@@ -1,7 +1,8 @@
-import { memoryStore } from '@leastwise/identity/node'
-import { parseCertificate } from '@leastwise/identity/parts'
+import { memoryStore, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { localAuthority, parseCertificate } from '@leastwise/identity/parts'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { manualClock } from '../../support/manual-clock.ts'
+import { testCluster } from '../../support/test-authority.ts'
 import { memoryCa, newCsr, newGrant } from './support.ts'
 
 const DAY_MS = 86_400_000
@@ -23,10 +24,26 @@ it.each([
   await ca.evictions()
   await ca.evictions()
   expect(warning.mock.calls).toEqual([
-    [expect.stringContaining('call ca.rotateRoot'), { code: 'LEASTWISE_ROOT_ENDING' }],
+    [expect.stringMatching(/is valid longer; call ca.rotateRoot$/), { code: 'LEASTWISE_ROOT_ENDING' }],
   ])
   await clock.advance(DAY_MS)
   await ca.sign(await newCsr(), newGrant())
   await memoryCa(options)
   expect(warning).toHaveBeenCalledTimes(3)
+})
+
+it('a CA with an external CA also names the day from which cfssl can sign no certificate', async () => {
+  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warning.mockRestore())
+  const { authority, root } = await testCluster()
+  const { issue } = localAuthority(authority, { random: systemRandom, digest: systemDigest, verifier: systemVerifier })
+  const clock = manualClock()
+  await clock.advance(root.notAfter - clock.now() - 100 * DAY_MS)
+  await memoryCa({ clock, root: root.pem, external: { intermediates: [], issue } })
+
+  const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10)
+  const message = new RegExp(
+    `until ${dayOf(root.notAfter)}.*renewals can fail from ${dayOf(root.notAfter - 90 * DAY_MS)}`,
+  )
+  expect(warning).toHaveBeenCalledWith(expect.stringMatching(message), { code: 'LEASTWISE_ROOT_ENDING' })
 })

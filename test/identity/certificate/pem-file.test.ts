@@ -9,6 +9,8 @@ const der = Uint8Array.from(Buffer.from(base64, 'base64'))
 const key = exportPrivateKey(createNodeKey())
 const pemOf = (label: string, content: Uint8Array | string): string =>
   `-----BEGIN ${label}-----\n${typeof content === 'string' ? content : Buffer.from(content).toString('base64')}\n-----END ${label}-----\n`
+/** The beginning of signed data in PKCS #7, after the given bytes of its length. */
+const pkcs7 = (length: string): Buffer => Buffer.from(`30${length}06092a864886f70d010702a0`.padEnd(600, '0'), 'hex')
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le')
 const refusal = (kind: PemFileKind, file: string | Uint8Array): string => {
   try {
@@ -61,6 +63,10 @@ describe('a request or a key in a file', () => {
   })
 })
 
+it('a certificate beside a block of PKCS #7 is found', () => {
+  expect(pemInFile('certificate', pemOf('PKCS7', pkcs7('820128')) + one)).toBe(one)
+})
+
 describe('a file without usable content of the expected kind', () => {
   it.each<[string, PemFileKind, string | Uint8Array, RegExp]>([
     ['is empty', 'certificate', '\r\n', /^ca\.crt is empty/],
@@ -70,6 +76,13 @@ describe('a file without usable content of the expected kind', () => {
     ['has an extra layer of base64', 'certificate', Buffer.from(one).toString('base64'), /decode it with base64 -d/],
     ['is a key with a passphrase', 'private key', pemOf('ENCRYPTED PRIVATE KEY', 'AAAA'), /passphrase.*openssl pkey/],
     ['is in PKCS #12', 'private key', Uint8Array.of(0x30, 6, 2, 1, 3, 0x30, 0, 0), /openssl pkcs12/],
+    ['is PKCS #7 in DER', 'root certificate', pkcs7('820128'), /openssl pkcs7 -print_certs .* -inform der$/],
+    ['is PKCS #7 in PEM', 'root certificate', pemOf('PKCS7', pkcs7('820128')), /openssl pkcs7 -print_certs .*NEW$/],
+    ['is PKCS #7 from Windows', 'certificate', utf16(pemOf('CERTIFICATE', pkcs7('820128'))), /openssl pkcs7/],
+    ['is PKCS #7 of indefinite length', 'certificate', pemOf('PKCS7', pkcs7('80')), /openssl pkcs7/],
+    ['has two blocks of PKCS #7', 'certificate', pemOf('PKCS7', pkcs7('820128')).repeat(2), /openssl pkcs7/],
+    ['is PKCS #7 in PEM, and no key', 'private key', pemOf('PKCS7', pkcs7('820128')), /holds no private key/],
+    ['is PKCS #7 in DER, and no key', 'private key', pkcs7('820128'), /holds no private key/],
     ['is something else', 'certificate', 'hello', /holds no certificate in PEM or DER/],
   ])('is refused with the reason when it %s', (_, kind, file, reason) => {
     const message = refusal(kind, file)

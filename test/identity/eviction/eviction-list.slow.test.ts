@@ -119,6 +119,17 @@ describe('a signed eviction list', () => {
     }
   })
 
+  it('is refused with a hint at the clock if no root is valid, whoever has signed it', async () => {
+    const hint = { code: 'EVICTION_LIST_UNTRUSTED', message: expect.stringMatching(/no root is valid now; .*clock/) }
+    for (const signer of [byRoot(), by(manager)]) {
+      const bytes = await signEvictionList(listOf(1), signer)
+      for (const at of [ours.root.notBefore - 1000, ours.root.notAfter + 1000])
+        await expect(verify(bytes, noEvictions, at)).rejects.toMatchObject(hint)
+      const withoutRoots = { roots: [], clusterId: ours.clusterId, now, verifier, view: noEvictions }
+      await expect(verifyEvictionList(bytes, withoutRoots)).rejects.toThrow('ask another manager')
+    }
+  })
+
   it('is refused if it belongs to another cluster, or has expired', async () => {
     const other = await signEvictionList({ ...listOf(1), clusterId: testClusterId(2) }, byRoot())
     await expect(verify(other)).rejects.toThrowCode('EVICTION_LIST_WRONG_CLUSTER')

@@ -268,6 +268,9 @@ describe('a node certificate from an external CA', () => {
     expect(await verifyIssued(fits, expected)).toBe(fits)
     const beyond = await rsa.sign(asked, csr.publicKey, ends(NOW + 31 * DAY_MS))
     await expect(verifyIssued(beyond, expected)).rejects.toThrowCode('ISSUED_LIFETIME_MISMATCH')
+    // `openCa` requests no time beyond the issuer's end, but cfssl takes the lifetime from its profile.
+    const shortened = { ...expected, grant: { ...worker, lifetimeMs: 30 * DAY_MS } }
+    await expect(verifyIssued(beyond, shortened)).rejects.toThrow('outlives its issuer')
   })
 
   it('may come from an intermediate only if that intermediate is configured', async () => {
