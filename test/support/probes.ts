@@ -72,7 +72,7 @@ const PROBES = {
   python3: (): boolean => runs('python3 -V'),
 }
 
-type Need = keyof typeof PROBES
+export type Need = keyof typeof PROBES
 
 const results = new Map<Need, boolean>()
 

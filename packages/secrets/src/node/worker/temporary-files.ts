@@ -5,7 +5,7 @@
 
 import { existsSync, lstatSync, readdirSync, rmdirSync } from 'node:fs'
 import { type TaskUser, TEMPORARY_DIRECTORIES } from '../isolation/view.ts'
-import { startTask } from '../processes/start-task.ts'
+import { startTaskUntil } from '../processes/start-task.ts'
 import { PROGRAM_DIRECTORIES } from '../system-programs.ts'
 
 const REMOVAL_TIMEOUT_MS = 60_000
@@ -30,8 +30,9 @@ export const directoriesIn = (holder: string): Readonly<Record<'HOME' | 'TMPDIR'
 async function runAs(user: TaskUser | undefined, command: string, args: readonly string[]): Promise<void> {
   const env = { PATH: PROGRAM_DIRECTORIES.join(':') }
   const level = user === undefined ? 'directory' : 'uid'
-  // With `sharesUser`, the end of this command kills no other program of the user.
-  const removal = await startTask({
+  // With `sharesUser`, the end of this command kills no other program of the user. A program that starts meanwhile
+  // shares this command's keeper, which must therefore act at the end of the thread too.
+  const removal = await startTaskUntil('thread', {
     level,
     command,
     args,
