@@ -7,7 +7,7 @@ it("starts a function's program with the pipe whose loss ends an orphan", requir
   const args = ['-c', `[ -S "/proc/$$/fd/$${READY}" ] && echo watched`]
   const plan = { level: 'namespace', command: '/bin/sh', args, env: {}, cwd: '/', secretsDirectory: '/' } as const
   const { signal } = new AbortController()
-  const runner = createProgramRunner(() => plan, {
+  const runner = createProgramRunner(() => ({ ...plan, homeOwner: null, startsInHome: false }), {
     secrets: { versions: () => new Map() },
     tracked: { started: () => undefined },
     printer: { take: () => undefined },

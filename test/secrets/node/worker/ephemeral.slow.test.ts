@@ -124,6 +124,20 @@ describe('a program under root', requires('root', 'namespaces'), () => {
     expect(await run('id -un; id -gn', { ephemeral })).toBe('leastwise-task\nleastwise-task')
   })
 
+  it('has a short home, whose files no tool skips as hidden', async () => {
+    const { run } = await (await openWorker())()
+    const script = `touch a.js; find "$PWD" -type f -not -path '*/.*'; getent passwd "$(id -u)" | cut -d : -f 6`
+    expect(await run(script)).toBe('/dev/shm/leastwise-home/a.js\n/dev/shm/leastwise-home')
+  })
+
+  it('has the same path of its home as another program, and other files', async () => {
+    const begin = await openWorker()
+    const [writer, reader] = [await begin(), await begin()]
+    const { home } = await writer.hold('touch a')
+    expect(await reader.run('echo "$HOME"; ls -A')).toBe(home)
+    expect(fs.existsSync(home)).toBe(false)
+  })
+
   it('starts in a home, also if the option tmpfs is a private directory', async () => {
     const { run } = await (await openWorker({ tmpfs: createDirectory(freshRoot(), 0o700) }))()
     expect(await run(`cp ${SECRET} copy && cat ~/copy; echo " $PWD"`)).toBe('one /dev/shm/leastwise-home')
