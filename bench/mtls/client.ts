@@ -1,5 +1,6 @@
 // One light client plays each worker of each side, so that a fleet fits beside its server.
 
+import { once } from 'node:events'
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
 import { createCsr } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
@@ -80,6 +81,11 @@ export class Client {
         else reject(new Error(`${request} has failed: ${text}`))
       }
     })
+  }
+
+  /** Waits for the connection that `send` has just opened. */
+  async handshake(): Promise<void> {
+    await once(this.#socket!, 'secureConnect')
   }
 
   /** Closes the connection after the response. */

@@ -42,6 +42,7 @@ export async function startFloorSide(directory: string, keys: readonly Key[]): P
     Object.assign(workers[at]!, await workers[at]!.client.send('GET /db'))
   const side: ReadingSide = {
     ...{ name: 'the floor', workers, pauseMs: POLL_MS, read, watch: read },
+    prepareRenewal: read,
     renew: async (at, { csr }) => {
       await workers[at]!.client.sendLast('POST /renew', { csr })
       await workers[at]!.client.sendLast('GET /db')

@@ -34,7 +34,9 @@ export interface FleetSide extends AsyncDisposable {
   readonly join: WorkerCall
   /** Adds a worker more cheaply than `join`. */
   readonly enrol: WorkerCall
-  /** Certifies another key of a worker, with each connection that this takes. */
+  /** Opens the connection that a renewal finds. Vault's workers have none. */
+  readonly prepareRenewal?: WorkerCall
+  /** Certifies another key of a worker, with each new connection that this takes. */
   readonly renew: (at: number, key: Key) => Promise<unknown>
   readonly read: WorkerCall
   /** Opens the connection that a waiting worker has. */
@@ -47,11 +49,16 @@ export interface FleetSide extends AsyncDisposable {
   readonly assign?: WorkerCall
   /** Makes one request of an idle worker. */
   readonly watch: WorkerCall
+  /** Lets a few further workers wait for news, as in a real fleet, until the result is disposed. */
+  readonly keepOthersWaiting?: () => Promise<Disposable>
 }
 
 /** A side whose workers only read and renew. */
 export type ReadingSide = AsyncDisposable &
-  Pick<FleetSide, 'cpu' | 'name' | 'pauseMs' | 'put' | 'read' | 'renew' | 'start' | 'watch' | 'workers'>
+  Pick<
+    FleetSide,
+    'cpu' | 'name' | 'pauseMs' | 'prepareRenewal' | 'put' | 'read' | 'renew' | 'start' | 'watch' | 'workers'
+  >
 
 export async function kill(child: ChildProcess): Promise<void> {
   if (child.kill('SIGKILL')) await once(child, 'exit')
