@@ -1,4 +1,4 @@
-import { listNodes, nodeOf, parseNodeId } from '@leastwise/identity/parts'
+import { listNodes, nodeOf, parseCertificateChain, parseCsr, parseNodeId } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import type { EnrollRequest, NodeSession, TaskStatusUpdate } from '@leastwise/swarm'
 import { createPendingKey } from '@leastwise/swarm/node'
@@ -9,6 +9,7 @@ import { createNewCluster } from '../../../packages/manager/src/founding/new-clu
 import { buildCertificateAnswer } from '../../../packages/manager/src/nodes/certificate-answer.ts'
 import { prepareJoinToken } from '../../../packages/manager/src/nodes/create-token.ts'
 import { createSwarmManager } from '../../../packages/manager/src/server/swarm-manager.ts'
+import type { ClusterCommand, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../../packages/manager/src/state/founded-cluster.ts'
 import { findTask } from '../../../packages/manager/src/state/parts/task-list.ts'
@@ -47,7 +48,7 @@ async function scene() {
     return { csr, token: answer.token, requestedRole: 'worker', availability: 'active' }
   }
   const uses = (): number | undefined => listTokens(store.state().tokens, at).find(({ id }) => id === answer.id)?.uses
-  return { store, manager, request, uses, now, signAhead, unknownToken: unknown.answer.token }
+  return { store, manager, request, uses, now, signAhead, tokenId: answer.id, unknownToken: unknown.answer.token }
 }
 
 /** The same request with a changed signature: the last bytes of a request are its own signature. */
@@ -109,6 +110,31 @@ describe('the certificate of a joining node', () => {
     expect(listNodes(store.state().membership).filter(({ role }) => role === 'worker')).toHaveLength(1)
   })
 
+  it('a token that is revoked during the signature admits no node', async () => {
+    const { manager, request, store, now, signAhead, tokenId } = await scene()
+    signAhead.mockImplementationOnce(async (...given) => {
+      await store.commit(() => [{ part: 'tokens', command: { type: 'revoke', id: tokenId, now: now() } }])
+      return await signAhead(...given)
+    })
+    await expect(manager.enroll(await request(), call())).rejects.toThrowCode('TOKEN_REVOKED')
+    expect(listNodes(store.state().membership)).toHaveLength(1)
+  })
+
+  it("the join request of an old disk gets no certificate with the node's present role", async () => {
+    const { manager, request, store, now } = await scene()
+    const [ofOldDisk, renewal] = [await request(), await request()]
+    const nodeId = parseNodeId((await manager.enroll(ofOldDisk, call())).nodeId)
+    const certificateOfNode = () => parseCertificateChain(nodeOf(store.state().membership, nodeId)!.certificate!)[0]!
+    const { serial, notAfter } = certificateOfNode()
+    const caller = { nodeId, role: 'worker', serial, notAfter }
+    await manager.renew({ csr: renewal.csr, caller } as never, call())
+    await store.commit(() => [
+      { part: 'membership', command: { type: 'set-role', nodeId, role: 'manager', now: now() } },
+    ])
+    expect(await manager.enroll(ofOldDisk, call())).toEqual({ nodeId })
+    expect(certificateOfNode().publicKey).toEqual(parseCsr(new TextDecoder().decode(renewal.csr)).publicKey)
+  })
+
   it('a token that is used up or unknown causes no signature', async () => {
     const { manager, request, signAhead, unknownToken } = await scene()
     await manager.enroll(await request(), call())
@@ -123,6 +149,29 @@ describe('the certificate of a joining node', () => {
     const { manager, request, store } = await scene()
     const { nodeId } = await manager.enroll(await request(), call())
     expect(buildCertificateAnswer(store.state(), nodeId, 'another request')).toEqual({ nodeId })
+  })
+})
+
+describe('assignments that wait for the log', () => {
+  async function assignmentsAfter(change: (state: ClusterState, nodeId: string) => readonly ClusterCommand[]) {
+    const { manager, request, store } = await scene()
+    const { nodeId } = await manager.enroll(await request(), call())
+    await store.commit(() => [createSecretWithId('secret', 'db'), ...runTask('task', 'secret', nodeId)])
+    vi.spyOn(store, 'upToDate').mockImplementationOnce(async () => {
+      await store.commit((state) => change(state, nodeId))
+    })
+    const session = { nodeId: parseNodeId(nodeId), sessionId: 's1' } as NodeSession
+    for await (const { changes } of manager.assignments(session, call())) return changes.map(({ item }) => item.kind)
+    return null
+  }
+
+  it('have the secret of a task', async () => {
+    expect(await assignmentsAfter(() => [])).toContain('secret')
+  })
+
+  it('have no secret if the node is evicted meanwhile', async () => {
+    const evict = (state: ClusterState, nodeId: string) => buildEvictionCommands(state, nodeId, 'over', Date.now())
+    expect(await assignmentsAfter(evict)).toEqual([])
   })
 })
 
