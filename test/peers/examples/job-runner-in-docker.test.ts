@@ -10,7 +10,10 @@ import { openPageMachine } from '../support/page-machine.ts'
 const PATIENCE = { timeout: 60_000, interval: 500 }
 const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/blocks/containers.md'), 'utf8')
 const FLAGS = /^docker run (.*) --cap-drop ALL/m.exec(PAGE)![1]!
-const TMPFS = /`(--tmpfs \/tmp\S*)`/.exec(PAGE)![1]!
+const [, MEMORY_GB, TMPFS_OPTIONS, TMP_GB] = /`--memory (\d+)g (--tmpfs \/tmp\S*size=)(\d+)g`/.exec(PAGE)!
+/** The containers are smaller than the page's, and `/tmp` has the same share of their memory. */
+const MEMORY_MB = 400
+const TMP_MB = (MEMORY_MB * Number(TMP_GB)) / Number(MEMORY_GB)
 
 describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd', 'docker'), () => {
   let shell: PageShell
@@ -21,7 +24,7 @@ describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd',
 
   async function startWorker(name: string, zone: string, moreFlags: string): Promise<void> {
     await run(`TOKEN=$(JOIN_TOKEN=$(cat data/admin.token) node admin.ts token ${zone})
-      docker run ${FLAGS} --name ${name} ${moreFlags} --memory 400m --memory-swap 400m --network host \\
+      docker run ${FLAGS} --name ${name} ${moreFlags} --memory ${MEMORY_MB}m --memory-swap ${MEMORY_MB}m --network host \\
         --env "JOIN_TOKEN=$TOKEN" --env NODE_OPTIONS \\
         --volume /usr:/usr:ro --volume "$(realpath "$(command -v node)"):/node:ro" --volume /srv:/srv:ro \\
         --tmpfs "$PWD/data:mode=700" --workdir "$PWD" worker /node worker.ts`)
@@ -39,7 +42,7 @@ describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd',
       cp -P /bin /lib* image; tar -c -C image . | docker import - worker`)
     await run(`cp -r "$REPOSITORY/examples/job-runner" .; cd job-runner; node create-key.ts
       node server.ts > server.log 2>&1 & await_line server.log listening`)
-    await startWorker('worker', 'ci', TMPFS)
+    await startWorker('worker', 'ci', `${TMPFS_OPTIONS}${TMP_MB}m`)
   }, 240_000)
 
   afterAll(async () => {
@@ -66,6 +69,14 @@ describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd',
     skip((await run("docker info --format '{{.MemoryLimit}}'")) !== 'true', 'this machine cannot limit memory')
     expect(await runJob('tail /dev/zero')).toContain('out of memory')
     expect(await runJob('echo next')).toBe('next')
+  })
+
+  it('stops a job that fills /tmp, and runs the next job', async ({ skip }) => {
+    expect(TMP_MB).toBeLessThanOrEqual(MEMORY_MB / 2)
+    skip((await run("docker info --format '{{.MemoryLimit}}'")) !== 'true', 'this machine cannot limit memory')
+    expect(await runJob('cat /dev/zero > a; du -m a')).toMatch(new RegExp(`No space left on device\n${TMP_MB}\\s+a$`))
+    expect(await runJob('echo next > a; cat a')).toBe('next')
+    expect(await run("docker inspect --format '{{.State.Status}}' worker")).toBe('running')
   })
 
   it('with the right to mount, stops a job that fills its home, and runs the next job', async ({ skip }) => {
