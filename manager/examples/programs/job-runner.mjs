@@ -7,7 +7,9 @@ const manager = await openManager({ directory: join(directory, 'manager'), liste
 if (manager.secrets.list().length === 0) await manager.secrets.create({ name: 'api-key', value: 'correct horse' })
 
 const { token } = await manager.tokens.create({ role: 'worker' })
-const worker = await openNode({ directory: join(directory, 'worker'), managers: [manager.address], token })
+// With `ephemeral`, no job can read what another one has left in /tmp.
+const options = { managers: [manager.address], token, ephemeral: true }
+const worker = await openNode({ directory: join(directory, 'worker'), ...options })
 worker.run(async (job) => {
   // The program finds its secret in a file in memory, which is gone when the job ends.
   const script = 'echo "report of $1, signed with a key of $(wc -c <"$LEASTWISE_SECRETS_DIR/key") bytes"'
