@@ -11,7 +11,7 @@ describe('openEnvelope', () => {
     ['32 bytes', MASTER_KEY],
     ['a passphrase', 'walnut harbour quiet lantern'],
   ])('names the two wrappers for a master key as %s, and hides the key', async (_, unlockKey) => {
-    const opening = setUp({ unlockKey: unlockKey as string })
+    const opening = setUp({ unlockKey })
     await expect(opening).rejects.toThrowCode('UNLOCK_KEY_MALFORMED')
     await expect(opening).rejects.toThrow(/unlockKeyWrapper.*passphraseWrapper/)
     expect(await opening.catch(String)).not.toContain(unlockKey.toString().slice(0, 6))
