@@ -48,6 +48,22 @@ describe('a worker behind a proxy that routes by SNI', () => {
   })
 })
 
+describe('a worker whose server has another CA', () => {
+  it('names the loss of data and a missed rotation, and does not advise to remove its identity', async () => {
+    const [{ url, join }, other] = [await openServer(), await openServer()]
+    const onClient = vi.fn((client: Socket) => passOn(client, url))
+    const worker = await join({ url: await startProxy(url, onClient), onRenewalFailed: ignore })
+    // A new certificate needs a new connection.
+    await worker.renewNow()
+    onClient.mockImplementation((client) => passOn(client, other.url))
+    const renewing = worker.renewNow()
+    await expect(renewing).rejects.toThrowCode('PEER_UNTRUSTED')
+    await expect(renewing).rejects.toThrow(
+      /^(?!.*remove).*lost its data.*root rotation; see docs\/blocks\/troubleshooting/,
+    )
+  })
+})
+
 describe('a worker whose server takes 12 seconds for a handshake', () => {
   it.for([
     ['waits if that is its only server', [], /^renewed$/],
