@@ -39,6 +39,8 @@ export interface ServiceIdentity {
    * them for each connection follows the renewals. They are empty while the grant is revoked, and after the node has
    * ended.
    *
+   * Node does not check the server of a kept connection or a resumed session. So give an HTTPS request `agent: false`.
+   *
    * @throws the errors of `jwt`, if the service has no valid certificate.
    */
   readonly tls: <Options extends object = object>(

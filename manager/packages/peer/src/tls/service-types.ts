@@ -56,7 +56,7 @@ export type Connection = Pick<IncomingMessage, 'socket'> | TLSSocket
  *
  * - **An agent** keeps idle connections for up to 5 seconds, and follows `Keep-Alive` hints. A request has no time
  *   limit unless you give a `timeout`. Options of a request, such as `localAddress` and `lookup`, work. A
- *   `checkServerIdentity` runs in addition to the built-in check.
+ *   `checkServerIdentity` runs in addition to the built-in check, and its request needs a new connection.
  * - **A dispatcher** has all methods and events of an `Agent` of `undici`.
  * - **Fixed settings.** Key, certificate, roots and server name come from the node. TLS is 1.2 or newer, and no session
  *   is resumed. The handshake of an agent may take 10 seconds.

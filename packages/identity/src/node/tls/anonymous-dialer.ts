@@ -5,6 +5,7 @@ import { HANDSHAKE_TIMEOUT_MS } from './hot-tls.ts'
 import type { Dialer } from './hot-tls-types.ts'
 import type { ManagerTrust } from './manager-check.ts'
 import { secureWithin } from './secure-within.ts'
+import { allChecks } from './server-checks.ts'
 import { contextSettingsOf, withSettings } from './stock-settings.ts'
 import { anonymousContextOptions, clientChecks } from './tls-options.ts'
 
@@ -21,10 +22,7 @@ export function createAnonymousDialer(trustBundle: string, trust: ManagerTrust =
         ...target,
         ...clientChecks(servername, protocols),
         secureContext: createSecureContext(withSettings(options, contextSettingsOf(target))),
-        // Each check returns an error or undefined. So the caller's check runs only if ours passes, and cannot replace
-        // it.
-        checkServerIdentity: (host, certificate) =>
-          options.checkServerIdentity?.(host, certificate) ?? target.checkServerIdentity?.(host, certificate),
+        checkServerIdentity: allChecks(options.checkServerIdentity, target.checkServerIdentity),
       })
       return secureWithin(handshakeTimeoutMs, socket)
     },

@@ -4,7 +4,8 @@ type Part = 'cert' | 'key'
 
 /**
  * Copies TLS options, and adds `cert` and `key` as getters. A database driver keeps one object of options, and reads it
- * for each connection, so it follows each renewal. The checks of the server stay those of Node.
+ * for each connection, so it follows each renewal. The checks of the server stay those of Node, which
+ * skips them for a resumed session. No option against that is added, because some libraries refuse unknown names.
  *
  * Knex and Sequelize clone their options with lodash, which assigns each value to a new object of the same prototype.
  * The setters of that prototype give such a clone the getters too. Its `constructor` lets lodash merge it as plain data.

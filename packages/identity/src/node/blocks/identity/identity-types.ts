@@ -254,7 +254,8 @@ export interface OpenIdentity extends Identity {
    * has your `options`, and the getters `cert` and `key`. A driver that reads the getters for each connection always
    * uses the current certificate. After `close`, both are empty. These connections do not use the option `connect`.
    *
-   * @param options - Options of `tls.connect`. Node verifies the server's host name, and its chain against `ca`.
+   * @param options - Options of `tls.connect`. Node verifies the server's host name, and its chain against `ca`. An HTTPS
+   *   agent skips that for a resumed session, unless you add `session: undefined` and `maxCachedSessions: 0`.
    */
   readonly tls: <Options extends object = object>(
     options?: Options,

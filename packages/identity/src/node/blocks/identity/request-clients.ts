@@ -13,6 +13,7 @@ import { cutConnection } from '../../tls/cut-connection.ts'
 import type { GrpcChannel } from '../../tls/hot-grpc.ts'
 import type { Dialer } from '../../tls/hot-tls-types.ts'
 import type { ManagerTrust } from '../../tls/manager-check.ts'
+import { runChecksOfRequests } from '../../tls/server-checks.ts'
 import { anonymousContextOptions } from '../../tls/tls-options.ts'
 import type { RequestCertificate } from '../request-types.ts'
 import { type ClientDialer, createIdentityClients, type IdentityClients } from './identity-clients.ts'
@@ -80,6 +81,7 @@ export function withoutCertificate(
 ): { readonly send: RequestCertificate; readonly agent: Agent } & Disposable {
   // `swarm-manager` is the TLS server name that only the certificate of a manager has.
   const agent = agentThrough(connect, anonymousContextOptions(trustBundle, 'swarm-manager', trust, ['http/1.1']))
+  runChecksOfRequests(agent)
   const dialer = {
     ...dialThrough(connect, createAnonymousDialer(trustBundle, trust)),
     hasConnect: connect !== undefined,
