@@ -6,6 +6,7 @@ import { nodeOf } from '../../../membership/membership-state.ts'
 import type { Csr } from '../../../request/csr.ts'
 import { confirmsRoot } from '../root-confirmation.ts'
 import type { CaEvent, CaState, CaTimes, CertificateIssued } from './ca-events.ts'
+import type { CaLog } from './ca-log.ts'
 import { planCertificate, type WantedCertificate } from './ca-nodes.ts'
 import { decideConfirmation, issuingPathOf, targetOf } from './ca-rotation.ts'
 import { decideEarlierTime } from './ca-time.ts'
@@ -26,34 +27,38 @@ export interface StoredCertificate extends Pick<Draft['event'], 'chain' | 'notAf
   readonly isNew: boolean
 }
 
+type Request = WantedCertificate & { readonly csr: Csr }
+
+type StoreResult =
+  | { readonly outcome: 'stored'; readonly certificate: StoredCertificate }
+  | { readonly outcome: 'outdated'; readonly newestState: CaState }
+
+/**
+ * Commits a draft, unless it is outdated. `draft` is null for a retry, whose certificate is stored already.
+ *
+ * @throws IdentityError if the node may no longer get a certificate.
+ */
+export async function storeCertificate(log: CaLog, request: Request, draft: Draft | null): Promise<StoreResult> {
+  // The commit decides again if another process has written first, and only its last decision counts.
+  let decision = DRAFT_OUTDATED
+  const newestState = await log.commit((state, times) => {
+    decision = decideCertificate(state, request, draft, times)
+    return decision.events
+  })
+  const { certificate } = decision
+  return certificate === null ? { outcome: 'outdated', newestState } : { outcome: 'stored', certificate }
+}
+
 interface CertificateDecision {
   readonly events: readonly CaEvent[]
   /** Null if the CA has to sign again, for the newest state. */
   readonly certificate: StoredCertificate | null
 }
 
-export const SIGN_AGAIN: CertificateDecision = { events: [], certificate: null }
+const DRAFT_OUTDATED: CertificateDecision = { events: [], certificate: null }
 
-type Request = WantedCertificate & { readonly csr: Csr }
-
-/** During a root rotation, a request may also say that its node uses the new root. */
-function decideRootConfirmation(state: CaState, { csr, nodeId }: Request, { now }: CaTimes): readonly CaEvent[] {
-  const newRoot = targetOf(state)
-  if (newRoot === null || !confirmsRoot(csr, newRoot.rootId)) return []
-  return decideConfirmation(state, nodeId, now)
-}
-
-/**
- * Plans the certificate again for the newest state, and accepts the draft only if it still fits.
- *
- * @throws IdentityError if the node may no longer get a certificate.
- */
-export function decideCertificate(
-  state: CaState,
-  request: Request,
-  draft: Draft | null,
-  times: CaTimes,
-): CertificateDecision {
+/** Plans the certificate again for the newest state, and accepts the draft only if it still fits. */
+function decideCertificate(state: CaState, request: Request, draft: Draft | null, times: CaTimes): CertificateDecision {
   const { role, zone, repeated: repeatedChain } = planCertificate(state, request, times)
   if (repeatedChain !== null) {
     const node = nodeOf(state.members, request.nodeId)
@@ -64,9 +69,9 @@ export function decideCertificate(
     }
   }
   // Nothing was signed, because the older state could repeat the last certificate. The newest state cannot.
-  if (draft === null) return SIGN_AGAIN
+  if (draft === null) return DRAFT_OUTDATED
   const stillFits = draft.event.role === role && draft.zone === zone && draft.issuingPath === issuingPathOf(state)
-  if (!stillFits) return SIGN_AGAIN
+  if (!stillFits) return DRAFT_OUTDATED
   // Two events may have to come first: one corrects a stored time that is far ahead, and one makes room in the node's
   // record, which lists only its last few certificates.
   const events = [
@@ -76,4 +81,11 @@ export function decideCertificate(
     ...decideRootConfirmation(state, request, times),
   ]
   return { events, certificate: { ...draft.event, zone, isNew: true } }
+}
+
+/** During a root rotation, a request may also say that its node uses the new root. */
+function decideRootConfirmation(state: CaState, { csr, nodeId }: Request, { now }: CaTimes): readonly CaEvent[] {
+  const newRoot = targetOf(state)
+  if (newRoot === null || !confirmsRoot(csr, newRoot.rootId)) return []
+  return decideConfirmation(state, nodeId, now)
 }

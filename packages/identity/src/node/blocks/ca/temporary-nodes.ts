@@ -6,9 +6,9 @@ import { checkOptions, OPTION_TYPES } from '@leastwise/base'
 import type { ListWatch } from '@leastwise/base/node'
 import { checkZone } from '../../../helpers/argument-checks.ts'
 import { nodeOf } from '../../../membership/membership-state.ts'
+import type { NodeRecord } from '../../../membership/node-record.ts'
 import type { CaLog } from './ca-log.ts'
 import { zoneOf } from './ca-nodes.ts'
-import type { TemporaryZones } from './ca-sign.ts'
 import type { CaOptions } from './ca-types.ts'
 import { checkLifetime } from './grant.ts'
 
@@ -17,6 +17,17 @@ const DEFAULT_LIFETIME_MS = 3_600_000
 const ALIVE_MS = 60_000
 const TYPES = /* @__PURE__ */ (() => ({ ...OPTION_TYPES, 'a list of zones': Array.isArray }))()
 const OPTIONS = { zones: 'a list of zones', lifetimeMs: 'a whole number?' } as const
+
+/** The zones of temporary nodes, and the longest lifetime of a worker's certificate in them. */
+export interface TemporaryZones {
+  readonly zones: ReadonlySet<string | undefined>
+  readonly lifetimeMs: number
+  /**
+   * When each node has last waited for the issuer, by `performance.now()`. Such a node is alive, even if its
+   * certificate expires meanwhile. A new certificate replaces the node's record, and so ends the entry.
+   */
+  readonly askedAt: WeakMap<NodeRecord, number>
+}
 
 /** Checks the option `temporary`. */
 export function readTemporary({ temporary = { zones: [] } }: Pick<CaOptions, 'temporary'>): TemporaryZones {
