@@ -88,7 +88,7 @@ async function play(stage: Stage): Promise<void> {
       sign: () => ca.sign(csr.pem, { nodeId, role, zone }),
       renew: () => ca.renew(csr.pem, () => ({ nodeId, role, zone })),
     }
-    await trace.call(kind, calls[kind], describeChain)
+    await trace.callWithStack(kind, calls[kind], describeChain)
     failing.mend()
     await trace.call('the stored node', () => rivalCa.node(nodeId))
   }
@@ -106,5 +106,6 @@ export const CA_SIGNATURES: Scenario = {
     'join throws TOKEN_REVOKED',
     'throws STORE_FAILED',
     'renew returns',
+    'renew names its caller: true',
   ],
 }

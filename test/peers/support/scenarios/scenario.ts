@@ -78,6 +78,23 @@ export class Trace {
       this.lines[index] = line.replaceAll(/\b[0-9a-z]{25,}\b/g, (id) => this.nameOf(id))
   }
 
+  /** Like `call`. A stack trace has only ten frames, so this also notes whether that of an error reaches the caller. */
+  async callWithStack<Result>(
+    label: string,
+    call: () => Promise<Result>,
+    describe?: (result: Result) => unknown,
+  ): Promise<void> {
+    const applicationCall = async (): Promise<Result> => {
+      try {
+        return await call()
+      } catch (error) {
+        this.note(label, 'names its caller:', (error as Error).stack?.includes(applicationCall.name))
+        throw error
+      }
+    }
+    await this.call(label, applicationCall, describe)
+  }
+
   /** Notes how a call ends, and returns its result. After an error, it returns undefined. */
   async call<Result>(
     label: string,

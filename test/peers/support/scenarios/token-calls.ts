@@ -67,8 +67,8 @@ async function play(stage: Stage): Promise<void> {
     if (roll < 20) await trace.call(`${who} create`, () => server.create(terms), keep)
     else if (roll < 25) await trace.call(`${who} rotate`, () => server.rotate({ ...terms, overlapMs: 5000 }), keep)
     else if (roll < 35) await trace.call(`${who} revoke`, () => server.revoke(id))
-    else if (roll < 45) await trace.call(`${who} redeem`, () => server.redeem(token))
-    else await trace.call(`${who} redeem`, () => server.redeem(token, { csr: dice.pick([...requests, '']) }))
+    else if (roll < 45) await trace.callWithStack(`${who} redeem`, () => server.redeem(token))
+    else await trace.callWithStack(`${who} redeem`, () => server.redeem(token, { csr: dice.pick([...requests, '']) }))
   }
 
   for (let step = 0; step < STEPS; step += 1) {

@@ -38,15 +38,18 @@ type StoreResult =
  *
  * @throws IdentityError if the node may no longer get a certificate.
  */
-export async function storeCertificate(log: CaLog, request: Request, draft: Draft | null): Promise<StoreResult> {
+export function storeCertificate(log: CaLog, request: Request, draft: Draft | null): Promise<StoreResult> {
   // The commit decides again if another process has written first, and only its last decision counts.
   let decision = DRAFT_OUTDATED
-  const newestState = await log.commit((state, times) => {
+  const committed = log.commit((state, times) => {
     decision = decideCertificate(state, request, draft, times)
     return decision.events
   })
-  const { certificate } = decision
-  return certificate === null ? { outcome: 'outdated', newestState } : { outcome: 'stored', certificate }
+  // `await` would add a frame to the stack trace of a refusal, and could push the application's own call out of it.
+  return committed.then((newestState) => {
+    const { certificate } = decision
+    return certificate === null ? { outcome: 'outdated', newestState } : { outcome: 'stored', certificate }
+  })
 }
 
 interface CertificateDecision {
