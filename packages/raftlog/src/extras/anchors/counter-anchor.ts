@@ -99,7 +99,9 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
       return { at: at + 1n, head: stored.head }
     }
     const what =
-      stored.count < at ? 'older than the counter, so it was rolled back' : 'ahead of the counter, which was replaced'
+      stored.count < at
+        ? 'older than the counter, so it was rolled back, or another process has used the counter'
+        : 'ahead of the counter, which was replaced'
     throw new RaftLogError(
       'ROLLED_BACK',
       `the head file of the counter anchor is ${what}; restore the newest copy of the disk`,

@@ -7,13 +7,15 @@ import { copyArgument, createSerialQueue } from '@leastwise/base'
 import { planAdvance } from '../../../anchor/advance-rule.ts'
 import { decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../../anchor/anchor-head.ts'
 import type { RollbackAnchor } from '../../../anchor/rollback-anchor.ts'
-import { headFile } from './head-file.ts'
+import { headFile, saveHead } from './head-file.ts'
 
 /**
  * Creates a rollback anchor in a file of mode 0600. Put the file on another disk, or on a network share. An attacker
  * who can roll back the disk of the log must not be able to roll back this file.
  *
- * @param path - The path of the file. Its directory must exist.
+ * If two processes advance the anchor at once, one of them gets `ANCHOR_CONFLICT`.
+ *
+ * @param path - The path of the file. Its directory must exist. Each write lists it, so keep few files there.
  * @returns The anchor. Its methods can also reject with `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, `DISK_FULL` or
  *   `LOG_FAILED`.
  *
@@ -44,7 +46,9 @@ export function fileAnchor(path: string): RollbackAnchor {
       await inOrder(async () => {
         // `planAdvance` refuses a head that does not follow the stored one, and says whether the file must change.
         // Read the file each time, because another process may have advanced the anchor.
-        if (planAdvance(await load(), head, after).write) await file.save(encodeAnchorHead(head))
+        const mustWrite = async (): Promise<boolean> => planAdvance(await load(), head, after).write
+        // The save asks again, at a moment when no other process can replace the file.
+        if (await mustWrite()) await saveHead(path, encodeAnchorHead(head), mustWrite)
       })
     },
   }

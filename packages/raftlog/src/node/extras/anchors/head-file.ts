@@ -6,11 +6,21 @@ import { checkString } from '@leastwise/base'
 import { hasModeBits } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import type { HeadFile } from '../../../extras/anchors/counter-anchor.ts'
-import { readSmallFile, replaceFile } from '../../disk/small-file.ts'
+import { readSmallFile, replaceSmallFile } from '../../disk/small-file.ts'
 
 const OTHERS_WRITE = 0o022
 // Large enough for the file of `counterAnchor`: the counter value, the head and the MAC.
 const MAX_FILE_BYTES = 1024
+
+/** Replaces the file of an anchor, unless `mayReplace` returns false or throws. */
+export async function saveHead(path: string, bytes: Uint8Array, mayReplace: () => Promise<boolean>): Promise<void> {
+  const outcome = await replaceSmallFile(path, bytes, mayReplace)
+  if (outcome === 'disturbed')
+    throw new RaftLogError(
+      'ANCHOR_CONFLICT',
+      'another process keeps writing the file of the anchor; run one process on one copy of the log',
+    )
+}
 
 /**
  * Creates the `file` that `counterAnchor` needs: a small file of mode 0600 that is replaced atomically.
@@ -34,7 +44,7 @@ export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadF
         }
       }),
     save: async (bytes) => {
-      await replaceFile(path, bytes)
+      await saveHead(path, bytes, async () => await Promise.resolve(true))
     },
   }
 }

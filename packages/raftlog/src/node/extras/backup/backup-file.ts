@@ -22,12 +22,15 @@ const unfinishedError = (): RaftLogError =>
     'there is an unfinished backup with this name and .part added; if no backup is running, remove that file',
   )
 
-/** Creates the temporary file of a backup, unless a finished or an unfinished backup has this path. */
-function createTemporary(path: string, temporary: string): Promise<FileHandle> {
+async function refuseExisting(path: string): Promise<void> {
+  const found = await guarded(async () => await ifThere(open(path, constants.O_RDONLY | constants.O_NOFOLLOW)))
+  await found?.close()
+  if (found !== null) throw existsError()
+}
+
+/** Creates the temporary file of a backup, unless an unfinished backup has it. */
+function createTemporary(temporary: string): Promise<FileHandle> {
   return guarded(async () => {
-    const found = await ifThere(open(path, constants.O_RDONLY | constants.O_NOFOLLOW))
-    await found?.close()
-    if (found !== null) throw existsError()
     // The file is created exclusively, so that two backups cannot write to the same file.
     const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW
     return await open(temporary, flags, PRIVATE_FILE).catch((error: unknown) => {
@@ -65,8 +68,11 @@ export async function writeBackupFile(
 ): Promise<BackupReceipt> {
   const temporary = `${path}.part`
   try {
-    const handle = await createTemporary(path, temporary)
+    await refuseExisting(path)
+    const handle = await createTemporary(temporary)
     try {
+      // Another backup may have finished since the first check. From now on, none can.
+      await refuseExisting(path)
       // The generator yields the bytes, and then returns the receipt, which `for await` would drop.
       let step = await pieces.next()
       while (step.done !== true) {

@@ -1,0 +1,108 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import fs from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
+import { dirname, join } from 'node:path'
+import { errorCodeOf } from '@leastwise/base'
+import { clearWrapper } from '@leastwise/raftlog'
+import { fileAnchor, fileKeyStore, writeBackupFile } from '@leastwise/raftlog/node'
+import { headFile } from '@leastwise/raftlog/node/parts'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { headAt } from '../../ports/anchor.ts'
+import { fakeFs } from '../../support/fake-fs.ts'
+import { requires } from '../../support/probes.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+
+const bytesOf = (value: number): Uint8Array => new Uint8Array(100).fill(value)
+const outcomeOf = async (call: Promise<unknown>) => await call.then(() => 'done', errorCodeOf)
+
+/** Runs `act` before each call of a function of `node:fs/promises`, until the test ends. */
+function beforeEachCall(name: 'open' | 'rename', act: (path: string) => Promise<void> | void): void {
+  const original = fs[name] as (...given: unknown[]) => Promise<unknown>
+  const install = (call: typeof original): void => {
+    Object.assign(fs, { [name]: call })
+    syncBuiltinESMExports()
+  }
+  install(async (...given) => {
+    await act(String(given[0]))
+    return await original(...given)
+  })
+  onTestFinished(() => install(original))
+}
+
+/** Plays a writer that removes each temporary file before its rename. The pauses between the attempts take no time. */
+function disturbEachWrite(): void {
+  beforeEachCall('rename', async (temporary) => await fs.rm(temporary))
+  const timer = vi
+    .spyOn(globalThis, 'setTimeout')
+    .mockImplementation(((call: () => void) => setImmediate(call)) as never)
+  onTestFinished(() => timer.mockRestore())
+}
+
+describe('fileAnchor', () => {
+  it('takes the head of one of three racing writers, and gives the others ANCHOR_CONFLICT', async () => {
+    const path = join(tempDir(), 'head')
+    const first = headAt(1n)
+    await fileAnchor(path).advance(first, null)
+    const heads = [2n, 3n, 4n].map((count) => headAt(count))
+    const outcomes = await Promise.all(
+      heads.map(async (head) => await outcomeOf(fileAnchor(path).advance(head, first))),
+    )
+    expect(outcomes.toSorted()).toEqual(['ANCHOR_CONFLICT', 'ANCHOR_CONFLICT', 'done'])
+    expect(await fileAnchor(path).read()).toEqual(heads[outcomes.indexOf('done')])
+    expect(readdirSync(dirname(path))).toEqual(['head'])
+  })
+
+  it('accepts racing writers of the same head', async () => {
+    const path = join(tempDir(), 'head')
+    await Promise.all([1, 2, 3].map(async () => await fileAnchor(path).advance(headAt(1n), null)))
+    expect(await fileAnchor(path).read()).toEqual(headAt(1n))
+    expect(readdirSync(dirname(path))).toEqual(['head'])
+  })
+
+  it('names the other process if that one disturbs each attempt', async () => {
+    const anchor = fileAnchor(join(tempDir(), 'head'))
+    disturbEachWrite()
+    await expect(anchor.advance(headAt(1n), null)).rejects.toThrowCode('ANCHOR_CONFLICT')
+  })
+})
+
+it('headFile holds the whole content of one of its racing writers', async () => {
+  const path = join(tempDir(), 'head')
+  const contents = [1, 2, 3].map(bytesOf)
+  await Promise.all(contents.map(async (content) => await headFile(path).save(content)))
+  expect(contents).toContainEqual(await headFile(path).load())
+})
+
+describe('fileKeyStore', () => {
+  it('reports no success if another process disturbs each attempt', async () => {
+    const store = fileKeyStore(join(tempDir(), 'keys'))
+    disturbEachWrite()
+    await expect(store.save(bytesOf(1), clearWrapper)).rejects.toThrowCode('LOG_BUSY')
+  })
+
+  it('does not blame another process for the keys of its own failed save', requires('POSIX'), async () => {
+    const store = fileKeyStore(join(tempDir(), 'keys'))
+    await store.load()
+    const failures = [Object.assign(new Error('the directory was not flushed'), { code: 'EIO' })]
+    fakeFs('openSync', (_, real) => {
+      if (failures.length > 0) throw failures.pop()!
+      return real()
+    })
+    await expect(store.save(bytesOf(1), clearWrapper)).rejects.toThrowCode('LOG_FAILED')
+    await store.save(bytesOf(2), clearWrapper)
+    expect(await store.load()).toEqual(bytesOf(2))
+  })
+})
+
+it('writeBackupFile keeps a backup that another process has finished since its first check', async () => {
+  const path = join(tempDir(), 'monday')
+  beforeEachCall('open', (opened) => {
+    if (opened === `${path}.part`) writeFileSync(path, 'the other backup')
+  })
+  async function* pieces(): AsyncGenerator<Uint8Array, never, void> {
+    yield bytesOf(1)
+    return {} as never
+  }
+  await expect(writeBackupFile(path, pieces())).rejects.toThrowCode('LOG_EXISTS')
+  expect([readFileSync(path, 'utf8'), readdirSync(dirname(path))]).toEqual(['the other backup', ['monday']])
+})
