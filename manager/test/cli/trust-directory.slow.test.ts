@@ -54,6 +54,15 @@ describe('a trust directory', () => {
     await finishInit(directory)
   })
 
+  it('gets one rescue key from two trust init --zone at once, of which one is refused', async () => {
+    const directory = join(tempDir(), 'trust')
+    const starts = [1, 2].map(async () => await initTrustDirectory({ directory, wrapper: clearWrapper }, 'pay'))
+    const failures = (await Promise.allSettled(starts)).filter((each) => each.status === 'rejected')
+    expect(failures.map(({ reason }) => String(reason))).toEqual([expect.stringContaining('another trust init')])
+    const text = (name: string): string => readFileSync(join(directory, name), 'utf8')
+    await decryptIdentity(/AGE-SECRET-KEY-1\w+/.exec(text('pay.rescue.key'))![0], text('sealed/pay.age'))
+  })
+
   it('names the remedy for a merge conflict, for dropped changes, and for a clone without keys', async () => {
     const [{ directory, published, seal }, older] = [await createSealingZone(), tempDir()]
     copyData(published, older)

@@ -1,11 +1,15 @@
+import { hash } from 'node:crypto'
+import { replaceSharedFile } from '@leastwise/base/node'
 import { TrustError } from '../errors.ts'
 import { formatCause } from '../failure-cause.ts'
 import type { TrustMemory } from '../ports.ts'
+import { wouldForget } from '../verify/seen-order.ts'
 import { readBounded } from './bounded-read.ts'
-import { replaceFile } from './replace-file.ts'
 
 /** This is too little if each file of a repository has its largest size. But a real repository has a few megabytes. */
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024
+
+const digestOf = (bytes: Uint8Array): string => hash('sha256', bytes)
 
 const failed = (cause: unknown): TrustError =>
   new TrustError('STATE_FAILED', `the file of what was seen cannot be read or written${formatCause(cause)}`, { cause })
@@ -14,19 +18,38 @@ const failed = (cause: unknown): TrustError =>
  * Stores a node's trusted root and verified metadata in one file of mode 0600. Its directory must exist, and no other
  * user may write there.
  *
+ * Several processes may share the file. If another one has stored newer metadata since the last `load`, `save` leaves
+ * that metadata in place. So a process with a lagging source cannot make the node forget a withdrawal.
+ *
  * @returns The store. Both of its methods reject with `STATE_FAILED` if the file cannot be accessed.
  */
-export const fileMemory = (path: string): TrustMemory => ({
-  load: async () => {
-    const bytes = await readBounded(path, MAX_MEMORY_BYTES).catch((error: unknown) => {
-      throw failed(error)
-    })
-    if (bytes !== null && bytes.length > MAX_MEMORY_BYTES) throw failed(new RangeError('the file is too large'))
-    return bytes
-  },
-  save: async (bytes) => {
-    await replaceFile(path, bytes).catch((error: unknown) => {
-      throw failed(error)
-    })
-  },
-})
+export const fileMemory = (path: string): TrustMemory => {
+  /** The digest of the bytes that this store has loaded or saved last. Before the first `load`, it replaces any. */
+  let knownDigest: string | null = null
+  const mayReplaceBy = async (bytes: Uint8Array): Promise<boolean> => {
+    if (knownDigest === null) return true
+    const stored = await readBounded(path, MAX_MEMORY_BYTES)
+    return stored === null || digestOf(stored) === knownDigest || !wouldForget(stored, bytes)
+  }
+  return {
+    load: async () => {
+      const bytes = await readBounded(path, MAX_MEMORY_BYTES).catch((error: unknown) => {
+        throw failed(error)
+      })
+      if (bytes !== null && bytes.length > MAX_MEMORY_BYTES) throw failed(new RangeError('the file is too large'))
+      knownDigest = bytes === null ? '' : digestOf(bytes)
+      return bytes
+    },
+    save: async (bytes) => {
+      const outcome = await replaceSharedFile(path, bytes, () => mayReplaceBy(bytes)).catch((error: unknown) => {
+        throw failed(error)
+      })
+      if (outcome === 'disturbed')
+        throw new TrustError(
+          'STATE_FAILED',
+          'other processes keep writing the file of what was seen; give each process its own file or directory',
+        )
+      if (outcome === 'replaced' && knownDigest !== null) knownDigest = digestOf(bytes)
+    },
+  }
+}

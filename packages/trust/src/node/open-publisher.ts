@@ -20,6 +20,7 @@ import type { PublicationExchange } from './exchange.ts'
 import { fileMemory } from './file-memory.ts'
 import { dialect } from './publication.ts'
 import { workshop } from './publisher.ts'
+import { whileLocked } from './publisher-lock.ts'
 import type { Publisher, PublisherOptions } from './publisher-types.ts'
 import type { Sealer } from './sealed/sealer-types.ts'
 import { signingKeys } from './signing-keys.ts'
@@ -31,25 +32,17 @@ function checkPublisherOptions({ freshMs, manager }: PublisherOptions): void {
     throw new TypeError('the option manager has to be the result of openManager or connectManager')
 }
 
-/**
- * Creates a repository of signed work in a directory, and returns its publisher. It generates the signing keys and the
- * first root. The initial policy allows all work that the top role, `targets`, signs.
- *
- * @throws {@link TrustError} `STATE_EXISTS` if the directory already holds a repository.
- */
-export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
-  // The host cannot change the copied settings later, except that it may renew its `credentials` in place.
-  const copied = followRenewals(copySettings(options), options, 'credentials')
-  const { directory, wrapper, signers = [] } = copied
-  checkPublisherOptions(copied)
-  await mkdir(directory, { recursive: true })
-  await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })
-  // Either file shows that the directory has a repository.
-  const isThere =
-    (await fileMemory(join(directory, 'keys', 'seen')).load()) ??
-    (await readBounded(join(directory, 'public', 'root.json'), MAX_ROOT_BYTES))
-  if (isThere !== null)
-    throw new TrustError('STATE_EXISTS', 'this directory has a repository already; use it, or give another directory')
+/** The creation of a repository writes this file last. */
+const hasSeenFile = async (directory: string): Promise<boolean> =>
+  (await fileMemory(join(directory, 'keys', 'seen')).load()) !== null
+
+const existsError = (): TrustError =>
+  new TrustError('STATE_EXISTS', 'this directory has a repository already; use it, or give another directory')
+
+async function createRepository(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
+  const { directory, wrapper, signers = [] } = options
+  const hasPublication = (await readBounded(join(directory, 'public', 'root.json'), MAX_ROOT_BYTES)) !== null
+  if (hasPublication || (await hasSeenFile(directory))) throw existsError()
 
   const keys = signingKeys(join(directory, 'keys'), wrapper, signers)
   const holder = async (): Promise<Keyholders> => ({ keys: [await keys.create()], threshold: 1 })
@@ -69,10 +62,46 @@ export async function createPublisher(options: PublisherOptions): Promise<Publis
     ['targets', targets],
   ])
   // `workshop` creates the publisher, and also gives the internal step that signs and writes a publication.
-  const { publisher, submitEdits } = workshop(copied)
+  const { publisher, submitEdits } = workshop(options)
   // The null says that there is no earlier publication.
   await submitEdits(edits, null)
   return publisher
+}
+
+/**
+ * Creates a repository of signed work in a directory, and returns its publisher. It generates the signing keys and the
+ * first root. The initial policy allows all work that the top role, `targets`, signs.
+ *
+ * @throws {@link TrustError} `STATE_EXISTS` if the directory already holds a repository. Of two calls at once, one
+ *   gets this error.
+ */
+export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
+  // The host cannot change the copied settings later, except that it may renew its `credentials` in place.
+  const copied = followRenewals(copySettings(options), options, 'credentials')
+  const { directory } = copied
+  checkPublisherOptions(copied)
+  await mkdir(directory, { recursive: true })
+  await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })
+  // A finished repository is refused without the lock, whose file would wake a watcher of the directory.
+  if (await hasSeenFile(directory)) throw existsError()
+  // Of two calls at once, the later one then finds the repository of the earlier one.
+  return await whileLocked(join(directory, 'keys'), async () => await createRepository(copied))
+}
+
+async function pinRootIfNew(directory: string, root: Uint8Array | undefined): Promise<void> {
+  const memory = fileMemory(join(directory, 'keys', 'seen'))
+  if ((await memory.load()) !== null) return
+  if (root === undefined)
+    throw new TrustError(
+      'STATE_LOST',
+      existsSync(join(directory, 'public', 'root.json'))
+        ? 'the trust directory has a publication, but no file keys/seen; copy the folder keys from another operator'
+        : 'the trust directory has no repository; give the right directory, or make one first',
+    )
+  const { bytes } = readPinnedRoot(root, dialect)
+  await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })
+  // This operator has seen nothing but the root so far.
+  await memory.save(encodeSeen({ root: bytes, versions: new Map(), time: 0, files: new Map() }))
 }
 
 /**
@@ -89,19 +118,8 @@ export async function openPublisher(
   const copied = followRenewals(copySettings(options), options, 'credentials')
   const { directory, root } = copied
   checkPublisherOptions(copied)
-  const memory = fileMemory(join(directory, 'keys', 'seen'))
-  if ((await memory.load()) === null) {
-    if (root === undefined)
-      throw new TrustError(
-        'STATE_LOST',
-        existsSync(join(directory, 'public', 'root.json'))
-          ? 'the trust directory has a publication, but no file keys/seen; copy the folder keys from another operator'
-          : 'the trust directory has no repository; give the right directory, or make one first',
-      )
-    const { bytes } = readPinnedRoot(root, dialect)
-    await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })
-    // This operator has seen nothing but the root so far.
-    await memory.save(encodeSeen({ root: bytes, versions: new Map(), time: 0, files: new Map() }))
-  }
+  // With the lock, this call waits for another process that is creating the repository.
+  if (!(await hasSeenFile(directory)))
+    await whileLocked(join(directory, 'keys'), async () => await pinRootIfNew(directory, root))
   return workshop(copied).publisher
 }

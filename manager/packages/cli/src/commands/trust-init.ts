@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
 import { appendFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { replaceAtomically, syncDirectory } from '@leastwise/base/node'
-import { ClusterError } from '@leastwise/contract'
+import { holdDirectory, replaceAtomically, syncDirectory } from '@leastwise/base/node'
+import { ClusterError, errorCodeOf } from '@leastwise/contract'
 import { parseZone } from '@leastwise/identity/internal'
 import { createAgeKey, createPublisher, openPublisher, type PublisherOptions } from '@leastwise/trust/node'
 
@@ -50,19 +50,15 @@ async function createFirstZone(
   await writeKeyFile(readerPath, await publisher.addReader(reader))
 }
 
-/**
- * Creates a trust directory that is safe to commit. With a zone, it also creates that zone, its rescue key and a reader
- * key. The rescue key is written first, and gets its final name last. So a later call can finish an interrupted one.
- */
-export async function initTrustDirectory(options: PublisherOptions, zone: string | undefined): Promise<WholePublisher> {
+/** The rescue key is written first, and gets its final name last. So a later call can finish an interrupted one. */
+async function fillDirectory(options: PublisherOptions, zone: string | undefined): Promise<WholePublisher> {
   const pathOf = (name: string): string => join(options.directory, name)
-  const files = zone === undefined ? null : firstKeyFilesOf(parseZone(zone))
+  const files = zone === undefined ? null : firstKeyFilesOf(zone)
   const [rootPath, unfinishedPath] = [pathOf('public/root.json'), pathOf(`${zone ?? ''}.unfinished.key`)]
   const isNew = !existsSync(rootPath) && !existsSync(pathOf('keys/seen'))
   if (isNew) {
     if (Object.values(files ?? {}).some((name) => existsSync(pathOf(name))))
       throw new ClusterError('USAGE', 'the directory has a rescue key or a reader key of this zone; move it away first')
-    await mkdir(options.directory, { recursive: true })
     for (const [name, lines] of Object.entries(GIT_FILES)) await addMissingLines(pathOf(name), lines)
   }
   if (zone === undefined || files === null) return await createPublisher(options)
@@ -79,4 +75,28 @@ export async function initTrustDirectory(options: PublisherOptions, zone: string
   await rename(unfinishedPath, pathOf(files.rescue))
   await syncDirectory(options.directory)
   return publisher
+}
+
+/** Returns null if the directory cannot hold a lock, as on a file system without sockets. */
+async function lockDirectory(directory: string): Promise<{ readonly release: () => void } | null> {
+  return await holdDirectory(directory, 'init', ClusterError).catch((error: unknown) => {
+    if (errorCodeOf(error) !== 'ALREADY_RUNNING') return null
+    throw new ClusterError('ALREADY_RUNNING', 'another trust init is running in this directory; wait for its end')
+  })
+}
+
+/**
+ * Creates a trust directory that is safe to commit. With a zone, it also creates that zone, its rescue key and a reader
+ * key.
+ */
+export async function initTrustDirectory(options: PublisherOptions, zone: string | undefined): Promise<WholePublisher> {
+  if (zone !== undefined) parseZone(zone)
+  await mkdir(options.directory, { recursive: true })
+  // A second call would replace the rescue key, to which the first one encrypts the key of the zone.
+  const lock = await lockDirectory(options.directory)
+  try {
+    return await fillDirectory(options, zone)
+  } finally {
+    lock?.release()
+  }
 }
