@@ -8,7 +8,7 @@ import { decodeEvictionView, encodeEvictionView, MAX_EVICTION_VIEW_BYTES } from 
 import type { RandomSource } from '../../ports.ts'
 import { type Files, systemFiles } from './files.ts'
 import { heldPlace } from './held-place.ts'
-import { removeLeftovers, replaceFile } from './replace-file.ts'
+import { OtherWriterError, removeLeftovers, replaceFile } from './replace-file.ts'
 
 /**
  * The file in which a node stores the evictions that it knows. With it, the node refuses the same peers after a
@@ -36,12 +36,15 @@ export interface EvictionFileOptions {
 
 const WRITABLE_BY_OTHERS = 0o022
 
-const failed = (cause: unknown): IdentityError =>
-  new IdentityError(
-    'EVICTION_FILE_FAILED',
-    'the stored evictions cannot be read or written; see the cause, and check the disk and the file permissions',
-    { cause },
-  )
+function failed(cause: unknown): IdentityError {
+  const remedy =
+    cause instanceof OtherWriterError
+      ? 'another process is using their file, so give each process its own'
+      : 'see the cause, and check the disk and the file permissions'
+  return new IdentityError('EVICTION_FILE_FAILED', `the stored evictions cannot be read or written; ${remedy}`, {
+    cause,
+  })
+}
 
 /**
  * Opens the file in which a node keeps evictions. It need not exist. Put it beside the node's key file, in a directory

@@ -20,7 +20,7 @@ import type { KeyWrapper, RandomSource } from '../../ports.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import { type FileFacts, type Files, isSystemError, systemFiles } from '../disk/files.ts'
 import { heldPlace } from '../disk/held-place.ts'
-import { removeLeftovers, replaceFile } from '../disk/replace-file.ts'
+import { OtherWriterError, removeLeftovers, replaceFile } from '../disk/replace-file.ts'
 import { decodeKeyFile, FILE_KEY_BYTES, openSealedKeyFile, type SealedKeyFile, sealKeyFile } from './key-file-codec.ts'
 import { CLEAR_WRAPPER_ID, type KeyFileContent, type KeyFileFacts, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
 import { openSigner } from './signer.ts'
@@ -58,7 +58,7 @@ export interface KeyFile {
   /**
    * Loads the content, passes it to `change`, and saves the result, with no other operation in between. Give `next` to
    * save it with another wrapper. It rejects like `load` and `save`, and with `KEY_FILE_MISSING` if the file does not
-   * exist.
+   * exist. If another process replaces the file meanwhile, it rejects with `KEY_FILE_WRITE_FAILED`.
    */
   readonly update: (
     change: (content: KeyFileContent) => KeyFileContent | Promise<KeyFileContent>,
@@ -124,8 +124,10 @@ const REASONS: readonly (readonly [code: string, reason: string])[] = [
   ['ELOOP', 'it is a symbolic link, which is not followed; name the file itself'],
 ]
 
-const reasonOf = (cause: unknown): string =>
-  REASONS.find(([code]) => isSystemError(cause, code))?.[1] ?? 'the system reported an error; see the cause'
+function reasonOf(cause: unknown): string {
+  if (cause instanceof OtherWriterError) return 'another process is using it; give each process its own file'
+  return REASONS.find(([code]) => isSystemError(cause, code))?.[1] ?? 'the system reported an error; see the cause'
+}
 
 /**
  * Creates the error `KEY_FILE_WRITE_FAILED`. After such an error, the file has either the old or the complete new
@@ -157,6 +159,12 @@ async function readSealed(files: Files, path: string): Promise<SealedKeyFile | n
     const problem = errorCodeOf(error) === 'KEY_FILE_MALFORMED' ? describeConversion(storedFile.bytes) : null
     throw problem === null ? error : new IdentityError('KEY_FILE_MALFORMED', `the key file ${problem}`)
   }
+}
+
+/** Each save draws a new file key, which so identifies it. */
+async function holdsSameSave(files: Files, path: string, former: SealedKeyFile): Promise<boolean> {
+  const present = await readSealed(files, path)
+  return present === null || equalBytes(present.wrappedFileKey, former.wrappedFileKey)
 }
 
 async function decrypt(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileContent> {
@@ -254,7 +262,12 @@ export async function openKeyFile(
     const file = await readSealed(files, await place.path())
     return file === null ? null : await decrypt(file, wrapper)
   }
-  const save = async (content: KeyFileContent, wrapper: KeyWrapper, isNewLock = false): Promise<void> => {
+  const save = async (
+    content: KeyFileContent,
+    wrapper: KeyWrapper,
+    isNewLock = false,
+    former?: SealedKeyFile,
+  ): Promise<void> => {
     checkKeyPair(content)
     const bytes = await encrypt(content, wrapper, random)
     // A new wrapper must open the new bytes once before they replace the file. A key management service may allow only
@@ -264,7 +277,9 @@ export async function openKeyFile(
       const trialContent = await decrypt(decodeKeyFile(bytes), wrapper)
       trialContent.privateKey.fill(0)
     }
-    await replaceFile(files, await place.path(), bytes, random).catch((error: unknown) => {
+    const heldPath = await place.path()
+    const isUnchanged = former === undefined ? undefined : () => holdsSameSave(files, heldPath, former)
+    await replaceFile(files, heldPath, bytes, random, isUnchanged).catch((error: unknown) => {
       throw writeFailed(error)
     })
   }
@@ -283,9 +298,9 @@ export async function openKeyFile(
     },
     update: async (change, wrapper, next = wrapper) => {
       await inTurn(async () => {
-        const content = await load(wrapper)
-        if (content === null) throw new IdentityError('KEY_FILE_MISSING', 'there is no key file yet; save one first')
-        await save(await change(content), next, next !== wrapper)
+        const former = await readSealed(files, await place.path())
+        if (former === null) throw new IdentityError('KEY_FILE_MISSING', 'there is no key file yet; save one first')
+        await save(await change(await decrypt(former, wrapper)), next, next !== wrapper, former)
       })
     },
     close: place.close,
