@@ -1,6 +1,13 @@
+import { EventEmitter } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
-import { mongoStore, redisStore } from '../../../../packages/base/src/node/stores/ready-stores.ts'
+import {
+  mongoStore,
+  mysqlStore,
+  postgresStore,
+  redisStore,
+  sqliteStore,
+} from '../../../../packages/base/src/node/stores/ready-stores.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
 
 const record = Uint8Array.of(1)
@@ -89,6 +96,79 @@ it('redisStore does not report a lost race for an append that ioredis may have s
   Reflect.deleteProperty(client, 'stream')
   expect([await store.append('a', 1, record), await store.append('a', 1, record)]).toEqual([false, true])
   await expect(store.append('a', 2, record)).rejects.toThrow('may be stored')
+})
+
+it.each([
+  ['client-error', 'MASTER', expect.stringContaining('may be stored')],
+  ['topology-change', 'MASTER_CHANGE', expect.stringContaining('may be stored')],
+  ['client-error', 'REPLICA', false],
+  ['topology-change', 'SENTINE_LIST_CHANGE', false],
+])('redisStore judges a refusal after the event %s %s of a sentinel', async (event, type, expected) => {
+  const sentinel = Object.assign(new EventEmitter(), {
+    getMasterNode: () => ({}),
+    sendCommand: () => '',
+    eval: vi.fn(() => 0),
+  })
+  const store = redisStore(sentinel)
+  sentinel.eval.mockImplementationOnce(() => {
+    sentinel.emit(event, { type })
+    return 0
+  })
+  expect(await store.append('a', 1, record).catch(String)).toEqual(expected)
+  expect(await store.append('a', 1, record)).toBe(false)
+  expect(sentinel.listenerCount(event)).toBe(1)
+})
+
+it.each([
+  ['had a connection', { stream: {} }],
+  ['has made its first connection for it', {}],
+])('redisStore distrusts a refusal if ioredis.Cluster has replaced a server that %s', async (_, server) => {
+  const servers: object[] = [{ stream: {} }, server]
+  const cluster = { nodes: () => [...servers], sendCommand: () => 0, call: vi.fn(() => 0) }
+  const store = redisStore(cluster)
+  expect(await store.append('a', 1, record)).toBe(false)
+  cluster.call.mockImplementationOnce(() => {
+    servers[1] = { stream: {} }
+    return 0
+  })
+  await expect(store.append('a', 1, record)).rejects.toThrow('may be stored')
+})
+
+describe('a refusal of an append through Sequelize', () => {
+  interface Retry {
+    readonly max?: number
+    readonly report: (message: string, state: { readonly $current: number }) => void
+  }
+  /** Returns a Sequelize that sends each append `attempts` times, and then gets a refusal. */
+  function refusingSequelize(attempts: number, options: object = {}) {
+    const retries: Retry[] = []
+    const query = (sql: string, { retry, type }: { readonly retry: Retry; readonly type: string }): unknown => {
+      if (!sql.includes('INSERT')) return []
+      retries.push(retry)
+      for (let $current = 1; $current <= attempts; $current += 1) retry.report('trying', { $current })
+      return type === 'SELECT' ? [] : 0
+    }
+    return { handle: { query, authenticate: () => undefined, options } as never, retries }
+  }
+
+  it.each([
+    ['postgresStore', 1, false],
+    ['postgresStore', 2, expect.stringContaining('may be stored')],
+    ['mysqlStore', 2, expect.stringContaining('may be stored')],
+    ['sqliteStore', 2, false],
+  ] as const)('is judged by %s after %i attempts', async (name, attempts, expected) => {
+    const open = { postgresStore, mysqlStore, sqliteStore }[name]
+    const store = open(refusingSequelize(attempts).handle, { createTables: false })
+    expect(await store.append('a', 1, record).catch(String)).toEqual(expected)
+  })
+
+  it("keeps the application's settings for retries", async () => {
+    const report = vi.fn()
+    const { handle, retries } = refusingSequelize(1, { retry: { max: 2, report }, query: { retry: { max: 7 } } })
+    await postgresStore(handle, { createTables: false }).append('a', 1, record)
+    expect(retries).toMatchObject([{ max: 7 }])
+    expect(report).toHaveBeenCalledExactlyOnceWith('trying', { $current: 1 })
+  })
 })
 
 it.each([
