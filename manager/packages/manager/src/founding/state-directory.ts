@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { resolveDataDirectory } from '@leastwise/base/node'
+import { resolveDataDirectory, warnOfContainerLayer } from '@leastwise/base/node'
 import { ClusterError, type NewTokenAnswer, syncDirectory } from '@leastwise/contract'
 import { clearWrapper, openKeyFile } from '@leastwise/identity/node/internal'
 import type { Anchoring, KeyWrapper } from '@leastwise/raftlog/internal'
@@ -81,6 +81,7 @@ export async function createClusterOnDisk(
   dataDirectory: string,
   { now, wrapper = clearWrapper, ...options }: CreateClusterOptions,
 ): Promise<readonly NewTokenAnswer[]> {
+  warnOfContainerLayer(dataDirectory)
   return await createStateDirectory(dataDirectory, async (founding) => {
     const { clusterId, nodeId, identity, orders, tokens } = await createNewCluster(now, options)
     await using file = await openKeyFile(join(founding, 'node.key'))
