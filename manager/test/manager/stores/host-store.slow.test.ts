@@ -8,6 +8,7 @@ import { memoryAnchor } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { testStore } from '../../../../test/support/test-store.ts'
 import { until } from '../../../../test/support/until.ts'
+import { decodeRecord } from '../../../packages/manager/src/stores/host/record-format.ts'
 import { replicasContract } from '../../ports/replicas.ts'
 import { replicasIn, secretNames } from '../../support/replicas.ts'
 
@@ -137,14 +138,20 @@ describe('a manager on a store', () => {
     expect(secretNames(near)).toHaveLength(count + 1)
   }, 90_000)
 
-  it('opens the records that release 0.6 has stored', async () => {
+  it.each([
+    ['0.6', 'store-v1.json', ['db', 'large'], 0],
+    ['0.16', 'store-v1-writers.json', ['db'], 11],
+  ])('opens the records that release %s has stored', async (_, file, secrets, trimmedWriters) => {
     const { open, rows } = setUp()
-    const sample = readFileSync(join(import.meta.dirname, '../../vectors/cluster/store-v1.json'), 'utf8')
+    const sample = readFileSync(join(import.meta.dirname, '../../vectors/cluster', file), 'utf8')
     const records = JSON.parse(sample) as [number, string][]
     rows.set(
       'manager',
       records.map(([index, text]) => ({ index, record: Buffer.from(text, 'base64') })),
     )
-    expect(secretNames(await open({ unlockKey: `SWMKEY-1-${'A'.repeat(43)}` }))).toEqual(['db', 'large'])
+    const steps = rows.get('manager')!.flatMap((stored) => decodeRecord(stored).steps)
+    const base = steps.findLast((step) => step.kind === 'base')!
+    expect(Object.keys(base.writers ?? {})).toHaveLength(trimmedWriters)
+    expect(secretNames(await open({ unlockKey: `SWMKEY-1-${'A'.repeat(43)}` }))).toEqual(secrets)
   })
 })
