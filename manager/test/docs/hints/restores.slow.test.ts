@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { BUILDS } from '../../cluster/support/join-rule-rig.ts'
-import { page } from './calls.ts'
+import { findCall, page } from './calls.ts'
 import { follow, openCluster, VIEWS } from './support.ts'
 
 async function suspendNode(view: (typeof VIEWS)[number]) {
@@ -23,6 +23,13 @@ describe.each(VIEWS)('after a restore, the hint of %s', (view) => {
     expect(stateOf(node)).toBe('suspended')
     await cure('Nodes report', 'node rm', { ID: node.id })
     expect(isEvicted(node.id)).toBe(true)
+  })
+
+  it('says to send the newest signatures', async () => {
+    const { backUp, problem } = await openCluster(view)
+    const restore = await backUp()
+    await restore()
+    expect(findCall(await problem('restored or rolled back'), 'trust renew')).toBe('trust renew DIR')
   })
 
   it('ends a lost value, and keeps the other grants of its secret', async () => {

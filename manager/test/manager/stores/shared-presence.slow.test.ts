@@ -246,3 +246,22 @@ it('after an etcd outage, a manager treats its list of connected nodes as outdat
   expect(presence.isCurrent()).toBe(false)
   stop.abort()
 })
+
+it('a manager that starts late learns of one that has been idle for an hour', async () => {
+  const { etcd, store, clock, stop, admit, board } = await setting()
+  const { signal } = stop
+  const begin = ({ nodeId, identity }: Node): PresenceTracker => {
+    const presence = createPresenceTracker()
+    const parts = { etcd, nodeId, store, presence, signal, clock, identity: () => identity }
+    for (const run of [receivePresence, publishPresence])
+      void run({ ...parts, holder: nodeId, onRival: () => undefined }).catch(() => undefined)
+    return presence
+  }
+  const [idle, late] = [await admit('manager'), await admit('manager')]
+  begin(idle)
+  await expect.poll(() => board.get(idle.nodeId), { timeout: 30_000 }).toBe('ready')
+  clock.pass(3_600_000)
+  const presence = begin(late)
+  await expect.poll(() => presence.get(idle.nodeId), { timeout: 30_000 }).toBe('ready')
+  stop.abort()
+})
