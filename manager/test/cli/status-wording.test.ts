@@ -28,3 +28,15 @@ it.each([
 ])('the warning of calls from the cluster "%s" names only a known id', (id, words) => {
   expect(formatWarning({ kind: 'other-cluster', count: 1, some: [id] }, 0)).toContain(words)
 })
+
+it.each([
+  ['dead-nodes', 3, /node rm: n0, n1, n2$/],
+  ['dead-nodes', 400, /node rm: n0, n1, n2 and 397 more \(--json has all\)$/],
+  ['too-many-stragglers', 400, /node rm: n0, n1, n2 and 397 more \(--json has all\)$/],
+] as const)('the line for %s names at most three of %i nodes', (code, count, words) => {
+  const nodes = Array.from({ length: count }, (_, at) => `n${at}`)
+  const counts = { affected: count, converged: 0, remaining: count, etaMs: null, pacePerSecond: 30 }
+  const blockers = [{ code, fatal: true, nodes, until: null }]
+  const root = { phase: 'reissuing', abort: 'reverts', ...counts, stragglers: [], blockers } as const
+  expect(describeRootRotation(root, { instant: String }).at(-1)).toMatch(words)
+})

@@ -30,6 +30,14 @@ const ROTATION_BLOCKER_TEXTS: Readonly<Record<RotationBlocker['code'], string>> 
     'More nodes are missing than may be removed. Bring them back, or remove them with leastwise node rm',
 }
 
+const MAX_NAMED_NODES = 3
+
+function nameSomeNodes(nodeIds: readonly string[]): string {
+  const names = nodeIds.slice(0, MAX_NAMED_NODES).join(', ')
+  const unnamedCount = nodeIds.length - MAX_NAMED_NODES
+  return unnamedCount > 0 ? `${names} and ${unnamedCount} more (--json has all)` : names
+}
+
 /** Describes the progress of the root rotation, and the operator's possible next steps. */
 export function describeRootRotation(root: RootAnswer, { instant }: Pick<OutputStyle, 'instant'>): readonly string[] {
   const { phase, affected, converged, remaining, etaMs, abort, blockers } = root
@@ -43,7 +51,7 @@ export function describeRootRotation(root: RootAnswer, { instant }: Pick<OutputS
     ...blockers.map(({ code, fatal, nodes, until }) => {
       // The line for `dead-nodes` is omitted if there is a line for `too-many-stragglers`, which lists the same nodes.
       if (code === 'dead-nodes' && areTooMany) return ''
-      const which = nodes.length === 0 ? '' : `: ${nodes.join(', ')}`
+      const which = nodes.length === 0 ? '' : `: ${nameSomeNodes(nodes)}`
       const end = code === 'dead-nodes' ? '. They are removed at' : ', until'
       return `${fatal ? (phase === 'idle' ? 'It would wait. ' : 'It waits. ') : ''}${ROTATION_BLOCKER_TEXTS[code]}${which}${until === null ? '' : `${end} ${instant(until)}`}`
     }),
