@@ -24,6 +24,10 @@ const PHRASES = [
   ['send the newest sealed file to the server', 'run secret seal --again NAME --trust DIR --zone ZONE'],
   ['sign it with the field sealed', 'sign it with --sealed'],
   ['an older root or reader key', 'an older --trust-root or reader key'],
+  [
+    'docs/operations/signed-jobs.md#restore-an-older-trust',
+    'docs/manager/operations/sealing-keys.md#restore-an-older-trust-directory',
+  ],
   ['give that digest in hex', 'give what node pin prints'],
 ] as const
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { operate } from '../../cluster/support/operator-command.ts'
 
-const PAGE = readFileSync(join(import.meta.dirname, '../../../../docs/manager/operations/after-a-leak.md'), 'utf8')
+const OPERATIONS = join(import.meta.dirname, '../../../../docs/manager/operations')
 
 /** Runs a command of `leastwise` that must succeed, and returns all its output. */
 export async function leastwise(words: readonly string[], input = ''): Promise<string> {
@@ -13,11 +13,11 @@ export async function leastwise(words: readonly string[], input = ''): Promise<s
 }
 
 /**
- * Returns a function that runs the commands of one section of "After a leak", with values for their placeholders.
+ * Returns a function that runs the commands of one section of a page, with values for their placeholders.
  * It fails if the section lacks a command, or has the commands in another order.
  */
-export function openRunbook(heading: string, flags: readonly string[]) {
-  let rest = PAGE.split(`# ${heading}\n`)[1]!.split('\n#')[0]!
+export function openRunbook(heading: string, flags: readonly string[], page = 'after-a-leak.md') {
+  let rest = readFileSync(join(OPERATIONS, page), 'utf8').split(`# ${heading}\n`)[1]!.split('\n#')[0]!
   return async (command: string, values: Readonly<Record<string, string>> = {}): Promise<string> => {
     const quoted = `\`leastwise ${command}\``
     expect(rest).toContain(quoted)
