@@ -1,0 +1,11 @@
+// Each attempt of a job is one task. The server and the worker both compute its id.
+
+/** A task's id allows few characters, and the dot separates its parts. */
+const escapePart = (text) => text.replace(/[^a-zA-Z0-9-]/g, (character) => `_${character.charCodeAt(0)}_`)
+
+/** The ids of all tasks of a queue begin with this text. Give no other task such an id. */
+export const taskIdPrefixOf = (queueName) => `queue.${escapePart(queueName)}.`
+
+export function taskIdOf(job, attempt = job.attemptsStarted) {
+  return `${taskIdPrefixOf(job.queueName)}${escapePart(job.id)}.${attempt}`
+}
