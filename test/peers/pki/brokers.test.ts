@@ -27,14 +27,23 @@ const ignore = (): void => undefined
 
 /** The types of the NATS client do not compile with our strict settings, so these are the parts that we use. */
 interface NatsConnection {
-  readonly subscribe: (subject: string, options: { readonly callback: NatsCallback }) => unknown
+  readonly subscribe: (
+    subject: string,
+    options: { readonly callback: NatsCallback; readonly queue?: string },
+  ) => unknown
+  readonly request: (subject: string, message: string, options: { readonly timeout: number }) => Promise<NatsMessage>
+  readonly status: () => AsyncIterable<{ readonly type: string; readonly error?: Error }>
   readonly publish: (subject: string, message: string) => void
   readonly flush: () => Promise<void>
   readonly isClosed: () => boolean
   readonly close: () => Promise<void>
   readonly protocol: { readonly transport: { readonly socket: TLSSocket } }
 }
-type NatsCallback = (error: Error | null, message: { readonly string: () => string }) => void
+interface NatsMessage {
+  readonly string: () => string
+  readonly respond: (message: string) => void
+}
+type NatsCallback = (error: Error | null, message: NatsMessage) => void
 
 interface Recipe {
   readonly writeBrokerFiles: (ca: OpenCa, directory: string) => Promise<void>
@@ -164,7 +173,8 @@ async function openCluster(broker: Broker) {
   await control.restart()
   const connect = async (identity: OpenIdentity): Promise<Client> => await broker.connect(recipe, identity, port)
   const hostCertificate = (): X509Certificate => new X509Certificate(readFileSync(hostFile))
-  return { ca, me, sender, receiver, outsider, writeFiles, connect, hostCertificate, ...control }
+  const nodes = { me, sender, receiver, outsider, joinZone }
+  return { ca, ...nodes, recipe, directory, port, writeFiles, connect, hostCertificate, ...control }
 }
 
 /** Repeats the message, because either client may still be connecting. */
@@ -299,3 +309,85 @@ describePeer(
     })
   },
 )
+
+describePeer('Mosquitto with the recipe for brokers, and a new worker', needs('mosquitto', 'setpriv'), () => {
+  it.each([1, 2] as const)('refuses a message of QoS %i until it has read the new list', async (qos) => {
+    const { receiver, joinZone, recipe, port, connect, writeFiles, reload } = await openCluster(MOSQUITTO)
+    const member = await connect(receiver)
+    const newcomer = recipe.connectMqtt(await joinZone('pay'), `mqtts://localhost:${port}`)
+    onTestFinished(() => void newcomer.end(true))
+    await expect(newcomer.publishAsync('pay/orders', 'early', { qos })).rejects.toThrow('Not authorized')
+    await writeFiles()
+    await reload()
+    await newcomer.publishAsync('pay/orders', 'repeated', { qos })
+    await until('the message', () => member.received.length > 0)
+    expect(member.received).toEqual(['repeated'])
+  })
+})
+
+describePeer('NATS with the recipe for brokers', needs('nats-server', 'setpriv'), () => {
+  async function openNats() {
+    const cluster = await openCluster(NATS)
+    const connect = async (identity: OpenIdentity): Promise<NatsConnection> => {
+      const client = await cluster.recipe.connectNats(identity, `localhost:${cluster.port}`)
+      onTestFinished(async () => await client.close())
+      return client
+    }
+    const update = async (): Promise<void> => await cluster.writeFiles().then(cluster.reload)
+    return { ...cluster, connect, update }
+  }
+
+  it('passes the reply to a request on', async () => {
+    const { sender, receiver, connect } = await openNats()
+    const [caller, service] = [await connect(sender), await connect(receiver)]
+    service.subscribe('pay.price', { callback: (_error, message) => message.respond(`${message.string()}: 12`) })
+    await service.flush()
+    expect((await caller.request('pay.price', 'tea', { timeout: 30_000 })).string()).toBe('tea: 12')
+  })
+
+  it('refuses a new worker until it has read the new list', async () => {
+    const { joinZone, connect, update } = await openNats()
+    const newcomer = await joinZone('pay')
+    await expect(connect(newcomer)).rejects.toThrow(/Authorization Violation/i)
+    await update()
+    await (await connect(newcomer)).flush()
+  })
+
+  it('gets a client back that an outdated list has refused several times', async () => {
+    const { joinZone, directory, connect, update, reload } = await openNats()
+    const outdatedList = readFileSync(join(directory, 'users.conf'))
+    const worker = await joinZone('pay')
+    await update()
+    const client = await connect(worker)
+    const statuses: string[] = []
+    void (async () => {
+      for await (const { type } of client.status()) statuses.push(type)
+    })()
+    writeFileSync(join(directory, 'users.conf'), outdatedList)
+    await reload()
+    await until(
+      'three attempts',
+      () => client.isClosed() || statuses.filter((one) => one === 'reconnecting').length > 2,
+    )
+    expect(client.isClosed()).toBe(false)
+    await update()
+    await until('a new connection', () => statuses.includes('reconnect'))
+  })
+
+  it('gives each message of a queue group to a member, and none to an evicted one', async () => {
+    const { ca, sender, receiver, connect, update } = await openNats()
+    const [evicted, member] = [await connect(sender), await connect(receiver)]
+    const takers: string[] = []
+    for (const [name, client] of Object.entries({ evicted, member })) {
+      client.subscribe('pay.jobs', { queue: 'workers', callback: (error) => void (error ?? takers.push(name)) })
+      await client.flush()
+    }
+    const { socket } = evicted.protocol.transport
+    await ca.evict(sender.nodeId)
+    await update()
+    await until('the end of its connection', () => socket.destroyed)
+    for (let count = 0; count < 20; count += 1) member.publish('pay.jobs', 'job')
+    await until('all jobs', () => takers.length === 20)
+    expect(new Set(takers)).toEqual(new Set(['member']))
+  })
+})

@@ -3,6 +3,7 @@ import { requires } from '../../support/probes.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { asUser, runJobs } from '../support/task-machine.ts'
 import { installIn, READ_SECRET } from '../support/task-setups.ts'
+import { readPage } from '../support/user-project.ts'
 
 describePeer('the files of a task', needs('ip'), () => {
   describe('under root', requires('mount', 'namespaces'), () => {
@@ -53,6 +54,21 @@ describePeer('the files of a task', needs('ip'), () => {
         job: { script: `${READ_SECRET} "$1/key" 2>/dev/null; echo " $HOME"` },
       })
       expect(outputs).toEqual({ job: 'otter /' })
+    })
+
+    it("do not include a pod's join token, with the mode from the page on Kubernetes", async () => {
+      const [, mode] = /`defaultMode: (\d+)`/.exec(readPage('blocks/kubernetes.md'))!
+      // The kubelet mounts a Secret as links into a directory. With `fsGroup`, it lets that group read the files too.
+      const mountSecret = (name: string, fileMode: string, group = 0): string =>
+        `mkdir -p /run/${name}/..data; cd /run/${name}; printf ${name} >..data/token; ln -s ..data/token token
+        chgrp ${group} ..data/token; chmod ${fileMode} ..data/token; cd /`
+      const setup = `mount -t tmpfs -o mode=755 test /run
+        ${mountSecret('default', '0644')}; ${mountSecret('page', mode!)}; ${mountSecret('group', '0440', 2000)}`
+      const { outputs } = await runJobs(
+        { setup, rights: ['--bounding-set=-sys_admin', '--groups=2000'] },
+        { job: { script: 'cat /run/default/token /run/page/token /run/group/token 2>/dev/null; echo " ran"' } },
+      )
+      expect(outputs).toEqual({ job: 'default ran' })
     })
 
     it('reach each of 14 jobs on a tmpfs with room for five, also with a frozen Error.prototype', async () => {
