@@ -95,7 +95,8 @@ export async function showOverview(given: ViewContext): Promise<View> {
   const lists = hasLists ? await readLists(context.manager) : null
   let hosts: ReadonlyMap<string, string | null> | undefined
   const hostOf = (nodeId: string) => (hosts ??= new Map(lists?.nodes.map(({ id, host }) => [id, host]))).get(nodeId)
-  const problems = listProblems({ ...context, hostOf }, status)
+  const isManager = (nodeId: string): boolean => lists?.nodes.find(({ id }) => id === nodeId)?.role === 'manager'
+  const problems = listProblems({ ...context, hostOf, isManager }, status)
   return {
     title: 'Overview',
     summary: [
