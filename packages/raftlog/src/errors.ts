@@ -135,8 +135,9 @@ export const RAFT_LOG_ERROR_CODES = [
   // replaced. Remedy: If you created it without a key, open it without one and call `lock`.
   'NOT_LOCKED',
   // Your application's states in a manager, or the state of a journal, would take more than 256 MiB. Cause: No event
-  // removes data from a state, or a state holds a value that is not plain data. Remedy: Commit events that remove data.
-  // Only those are accepted.
+  // removes data from a state. Or a state holds a value that is not plain data, such as an instance of a class, so the
+  // log keeps all its events. Remedy: If the message names such a value, raise `version`, and let `migrate` and `evolve`
+  // return plain data. Otherwise commit events that remove data, because only those are accepted.
   'STATE_TOO_LARGE',
   // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was
   // downgraded. Remedy: Update this program, or use a manager that runs the new version.

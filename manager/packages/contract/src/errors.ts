@@ -232,13 +232,15 @@ export const CLUSTER_ERROR_CODES = [
   'SOURCE_FAILED',
   // The manager has not opened its state yet. Remedy: Try again in a moment.
   'STARTING',
-  // A snapshot cannot store one of your application's states, so the log keeps that state's events and grows. Only a
-  // process warning and the event `background-failed` have this code. Cause: `evolve` has put a value into the state that
-  // is not plain data, such as `NaN`. Remedy: Commit an event that removes the value, or correct `evolve`.
+  // A snapshot cannot store one of your application's states, so the log keeps that state's events. At 256 MiB, it
+  // refuses further ones. Only a process warning and the event `background-failed` have this code. Cause: `evolve` has
+  // put a value into the state that is not plain data, such as `NaN` or an instance of a class. Remedy: Commit an event
+  // that removes the value. Or raise `version`, and let `migrate` and `evolve` return plain data.
   'STATE_NOT_KEPT',
   // Your application's states in a manager, or the state of a journal, would take more than 256 MiB. Cause: No event
-  // removes data from a state, or a state holds a value that is not plain data. Remedy: Commit events that remove data.
-  // Only those are accepted.
+  // removes data from a state. Or a state holds a value that is not plain data, such as an instance of a class, so the
+  // log keeps all its events. Remedy: If the message names such a value, raise `version`, and let `migrate` and `evolve`
+  // return plain data. Otherwise commit events that remove data, because only those are accepted.
   'STATE_TOO_LARGE',
   // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was
   // downgraded. Remedy: Update this program, or use a manager that runs the new version.
