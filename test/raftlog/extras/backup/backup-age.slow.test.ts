@@ -125,6 +125,7 @@ describe('the age key wrapper', () => {
     const wrapper = ageWrapper({ recipients: ['age1'], identities: ['AGE-SECRET-KEY-'], load })
     await expect(wrapper.wrap(KEY)).rejects.toThrowCode('KEEPER_UNREACHABLE')
     await expect(wrapper.unwrap(KEY)).rejects.toThrowCode('KEEPER_UNREACHABLE')
+    await expect(wrapper.wrap(KEY)).rejects.toThrow('in a bundle give the option load')
   })
 })
 
