@@ -104,6 +104,8 @@ async function play(stage: Stage): Promise<void> {
     trace.note('version', version, 'has', describeState(journal.state), 'after', evolveCalls, 'calls of evolve')
   }
   await journal.close()
+  // Release 0.15 lacks this sentence of a warning.
+  trace.leaveOut(' Once they take 256 MiB, new events are refused.')
 }
 
 export const JOURNAL_STATES: Scenario = {

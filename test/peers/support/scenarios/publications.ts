@@ -105,12 +105,17 @@ async function play(stage: Stage): Promise<void> {
     const losesSeenFile = dice.oneIn(30)
     if (losesSeenFile) renameSync(seenFile, `${seenFile}.lost`)
     const labels = dice.oneIn(4) ? ['first call', 'second call'] : ['call']
-    await Promise.all(labels.map((label) => trace.call(label, () => callAtRandom(stage, operator, keys))))
+    const calls = labels.map((label) => ({ label, ended: callAtRandom(stage, operator, keys) }))
+    // Release 0.15 takes no lock, so its second call begins a little sooner. Both ends are noted after all file calls.
+    await Promise.allSettled(calls.map(({ ended }) => ended))
+    for (const { label, ended } of calls) await trace.call(label, () => ended)
     if (losesSeenFile) renameSync(`${seenFile}.lost`, seenFile)
 
     noteFiles(stage, operator.directory)
     if (!dice.oneIn(12)) handOver(operator.directory, other.directory)
   }
+  // The number of a file descriptor depends on the other open files, such as the publisher's lock.
+  trace.leaveOut(/(?<=\/proc\/self\/fd\/)\d+/g)
 }
 
 export const PUBLICATIONS: Scenario = {

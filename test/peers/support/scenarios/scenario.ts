@@ -72,6 +72,11 @@ export class Trace {
     return text.replaceAll(/\b[0-9a-f]{16}\b/g, (id) => this.nameOf(id))
   }
 
+  /** Takes a detail that may differ between the releases out of the lines so far. */
+  leaveOut(detail: RegExp | string): void {
+    for (const [index, line] of this.lines.entries()) this.lines[index] = line.replaceAll(detail, '')
+  }
+
   /** Replaces each id of a node or a token, and each serial number, in the lines so far. */
   nameLongIds(): void {
     for (const [index, line] of this.lines.entries())
