@@ -75,7 +75,7 @@ export async function startWorker({ url, file, token }: { url: string; file: str
   async function poll(): Promise<void> {
     try {
       await fetchSecrets()
-      if (renewalDelay(certificate(), Date.now, renewalDraw) === 0) await renew()
+      if (renewalDelay(certificate(), Date.now(), renewalDraw) === 0) await renew()
     } catch (error) {
       if (error instanceof Evicted) {
         hold.clear()

@@ -19,7 +19,7 @@ describe('examples/pure-cluster', () => {
       expect(inFront).toEqual(expect.arrayContaining(list!.match(/\w+/g)!))
     }
     expect(text).not.toMatch(/open(Ca|Identity|JoinTokens|Secrets|Journal)\b|receiveSecrets/)
-    expect(text.replaceAll(/(^import |\/[/*]).*/gm, '')).not.toMatch(/\b(as|any)\b/)
+    expect(text.replaceAll(/(^import |^ +\* |\/[/*]).*/gm, '')).not.toMatch(/\b(as|any)\b/)
   })
 
   it('compiles, prints what its README shows, and leaves no file', requires('tmpfs'), () => {

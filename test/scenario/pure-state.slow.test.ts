@@ -1,0 +1,120 @@
+import { generateUnlockKey } from '@leastwise/tokens/node'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import {
+  buildPureExample,
+  memoryRowStore,
+  type PureExample,
+  type RowStore,
+  type SharedState,
+} from '../support/pure-example.ts'
+
+const [KEY, NEXT_KEY] = [generateUnlockKey(), generateUnlockKey()]
+
+let example: PureExample
+beforeAll(async () => {
+  example = await buildPureExample()
+})
+afterAll(() => example.remove())
+
+let caCount = 0
+const createCa = async () => ({ clusterId: 'cluster', root: `root ${++caCount}`, rootKey: 'the key of the root' })
+const open = (store: RowStore, unlockKey: string | readonly string[] = KEY): Promise<SharedState> =>
+  example.openState(store, unlockKey, createCa)
+const setNote = (server: SharedState, note: unknown): Promise<unknown> =>
+  server.commit((state) => (state['note'] = note))
+const noteOf = async (server: SharedState): Promise<unknown> => (await server.read())['note']
+
+describe('state.ts of examples/pure-cluster', () => {
+  it('gives two first starts the same CA', async () => {
+    const store = memoryRowStore()
+    const [a, b] = await Promise.all([open(store), open(store)])
+    expect((await a.read())['root']).toBe((await b.read())['root'])
+  })
+
+  it('refuses a store that ignores the version, and keeps its data', async () => {
+    const store = memoryRowStore()
+    await setNote(await open(store), 'kept')
+    const replace: RowStore['replace'] = async (_version, row) => await store.replace(await store.version(), row)
+    await expect(open({ ...store, replace })).rejects.toThrow('ignores the version')
+    expect(await noteOf(await open(store))).toBe('kept')
+  })
+
+  it('gives up after 50 refused writes', async () => {
+    const replace = vi.fn<RowStore['replace']>(async () => false)
+    const store = memoryRowStore()
+    await open(store)
+    const server = await open({ ...store, replace })
+    replace.mockClear()
+    using _withoutPauses = vi.spyOn(Math, 'random').mockReturnValue(0)
+    await expect(setNote(server, 'never')).rejects.toThrow('never returns true')
+    expect(replace).toHaveBeenCalledTimes(50)
+  })
+
+  it('does not write an unchanged state', async () => {
+    const store = memoryRowStore()
+    const server = await open(store)
+    await setNote(server, 'same')
+    const version = await store.version()
+    await setNote(server, 'same')
+    expect(await store.version()).toBe(version)
+  })
+
+  it('throws at a change outside of commit, also of a nested field', async () => {
+    const server = await open(memoryRowStore())
+    await server.commit((state) => (state.members['one'] = { name: 'old' }))
+    const state = await server.read()
+    expect(() => (state.members['one']!.name = 'new')).toThrow(TypeError)
+    expect(() => (state['note'] = 'new')).toThrow(TypeError)
+  })
+
+  it('shows the writer what the database has', async () => {
+    const server = await open(memoryRowStore())
+    await setNote(server, new Date(0))
+    expect(await noteOf(server)).toBe('1970-01-01T00:00:00.000Z')
+  })
+
+  it('refuses an async function, survives its error, and stores the next change', async () => {
+    const server = await open(memoryRowStore())
+    const nested = server.commit(async () => {
+      await setNote(server, 'nested')
+      throw new Error('nobody awaits this')
+    })
+    await expect(nested).rejects.toThrow('must not be async')
+    await setNote(server, 'next')
+    expect(await noteOf(server)).toBe('next')
+  })
+
+  it('loads a changed row once for concurrent requests, and again after a failed load', async () => {
+    const store = memoryRowStore()
+    const load = vi.fn(store.load)
+    const server = await open({ ...store, load })
+    await setNote(await open(store), 'new')
+    load.mockClear().mockRejectedValueOnce(new Error('the connection was reset'))
+    await expect(server.read()).rejects.toThrow('reset')
+    expect(await Promise.all([noteOf(server), noteOf(server), noteOf(server)])).toEqual(['new', 'new', 'new'])
+    expect(load).toHaveBeenCalledTimes(2)
+  })
+
+  it('sees a restore, after a write has come between its two queries', async () => {
+    const store = memoryRowStore()
+    const load = vi.fn(store.load)
+    const [reader, writer] = [await open({ ...store, load }), await open(store)]
+    await setNote(writer, 'in the backup')
+    const backup = await store.load()
+    load.mockImplementationOnce(async () => {
+      await setNote(writer, 'after the backup')
+      return await store.load()
+    })
+    expect(await noteOf(reader)).toBe('after the backup')
+    await store.replace(await store.version(), backup)
+    expect(await noteOf(reader)).toBe('in the backup')
+  })
+
+  it('opens only with the next unlock key after relock', async () => {
+    const store = memoryRowStore()
+    await setNote(await open(store), 'kept')
+    await (await open(store, [NEXT_KEY, KEY])).relock()
+    expect(await noteOf(await open(store, NEXT_KEY))).toBe('kept')
+    await expect(open(store)).rejects.toMatchObject({ code: 'KEYS_WRONG' })
+  })
+})
