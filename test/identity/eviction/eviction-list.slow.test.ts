@@ -120,11 +120,12 @@ describe('a signed eviction list', () => {
   })
 
   it('is refused with a hint at the clock if no root is valid, whoever has signed it', async () => {
-    const hint = { code: 'EVICTION_LIST_UNTRUSTED', message: expect.stringMatching(/no root is valid now; .*clock/) }
     for (const signer of [byRoot(), by(manager)]) {
       const bytes = await signEvictionList(listOf(1), signer)
-      for (const at of [ours.root.notBefore - 1000, ours.root.notAfter + 1000])
-        await expect(verify(bytes, noEvictions, at)).rejects.toMatchObject(hint)
+      for (const at of [ours.root.notBefore - 1000, ours.root.notAfter + 1000]) {
+        await expect(verify(bytes, noEvictions, at)).rejects.toThrowCode('EVICTION_LIST_UNTRUSTED')
+        await expect(verify(bytes, noEvictions, at)).rejects.toThrow(/no root is valid now; .*clock/)
+      }
       const withoutRoots = { roots: [], clusterId: ours.clusterId, now, verifier, view: noEvictions }
       await expect(verifyEvictionList(bytes, withoutRoots)).rejects.toThrow('ask another manager')
     }

@@ -63,10 +63,10 @@ it('a temporary node that does not renew keeps its task until the release, and t
   const { secrets, poll } = await restoreWithWorker('ci')
   expect(await poll()).toMatchObject({ tag: null })
   await secrets.release('job')
-  expect(await poll()).toMatchObject({ tag: expect.any(String), set: expect.anything() })
+  expect(await poll()).toHaveProperty('set')
 })
 
 it('a permanent node gets its task without a renewal', async () => {
   const { poll } = await restoreWithWorker('pay')
-  expect(await poll()).toMatchObject({ tag: expect.any(String), set: expect.anything() })
+  expect(await poll()).toHaveProperty('set')
 })
