@@ -79,6 +79,11 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     ['rotate secret', 'docs/blocks/secret-rotation.html'],
     ['exit code', 'docs/blocks/tasks.html'],
     ['evict', 'docs/blocks/nodes.html'],
+    ['revoke', 'docs/blocks/nodes.html'],
+    ['revoke token', 'docs/blocks/join-tokens.html'],
+    ['renew', 'docs/blocks/identity.html'],
+    ['FIPS', 'docs/reference/systems.html'],
+    ['secret expire', 'docs/blocks/secret-rotation.html'],
     ['SECRET_WRONG_ZONE', 'docs/reference/errors.html'],
   ])('finds "%s" first in %s, and in no page of the manager', async (query, expected) => {
     const results = await search('docs/README.html', query)
@@ -123,6 +128,15 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     expect(await page.locator('#tsd-search-status').textContent()).toMatch(/^No section/)
   })
 
+  it("folds a guide's setup, and shows its code after a click", async () => {
+    await page.goto(urlOf('docs/blocks/nodes.html'))
+    const setup = page.locator('.col-content details pre')
+    await page.locator('.col-content summary').waitFor()
+    expect(await setup.isVisible()).toBe(false)
+    await page.locator('.col-content summary').click()
+    expect(await setup.innerText()).toMatch(/^\/\/ cluster\.mjs\nimport /)
+  })
+
   it('clips no code and no table at a width of 1,280 pixels', async () => {
     await page.setViewportSize({ width: 1280, height: 800 })
     await page.goto(urlOf('docs/README.html'))
@@ -130,6 +144,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     const clipped = await page.evaluate(`${JSON.stringify([...pages])}.flatMap(([file, html]) => {
       const content = new DOMParser().parseFromString(html, 'text/html').querySelector('.col-content')
       document.querySelector('.col-content').replaceWith(content)
+      for (const folded of content.querySelectorAll('details')) folded.open = true
       return [...content.querySelectorAll('pre, pre code, table, p, li')]
         .filter((box) => box.scrollWidth > box.clientWidth + 1)
         .map((box) => file + ': ' + box.textContent.slice(0, 60))
