@@ -379,7 +379,10 @@ describePeer('NATS with the recipe for brokers', needs('nats-server', 'setpriv')
     const [evicted, member] = [await connect(sender), await connect(receiver)]
     const takers: string[] = []
     for (const [name, client] of Object.entries({ evicted, member })) {
-      client.subscribe('pay.jobs', { queue: 'workers', callback: (error) => void (error ?? takers.push(name)) })
+      const callback: NatsCallback = (error) => {
+        if (error === null) takers.push(name)
+      }
+      client.subscribe('pay.jobs', { queue: 'workers', callback })
       await client.flush()
     }
     const { socket } = evicted.protocol.transport
