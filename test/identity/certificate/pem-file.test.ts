@@ -42,6 +42,12 @@ describe('a certificate in a file', () => {
     expect(pemInFile('certificate', file)).toBe(one)
   })
 
+  it('is never one that lies as PEM inside a file in DER', () => {
+    const content = Buffer.from(`\n${two}`)
+    const header = Uint8Array.of(0x30, 0x82, content.length >> 8, content.length & 0xff)
+    expect(refusal('certificate', Buffer.concat([header, content]))).toMatch('is cut off or damaged')
+  })
+
   it('keeps its position among other certificates, and parseTrustBundle accepts the result', () => {
     expect(parseTrustBundle(pemInFile('certificate', `${two}\n# older\n${one}`)).roots.map(({ pem }) => pem)).toEqual([
       two,

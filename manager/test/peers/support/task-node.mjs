@@ -7,7 +7,14 @@ process.on('warning', ({ code, message }) => warnings.push(`${code}: ${message}`
 const manager = await openManager({ directory: '/tmp/manager', listen: '127.0.0.1:0' })
 await manager.secrets.create({ name: 'db', value: 'otter' })
 const { token } = await manager.tokens.create({ role: 'worker' })
-const node = await openNode({ directory: '/tmp/node', managers: [manager.address], token })
+// The option holds for the whole node.
+const ephemeral = Object.values(jobs).some((job) => job.ephemeral)
+const node = await openNode({
+  directory: '/tmp/node',
+  managers: [manager.address],
+  token,
+  ...(ephemeral && { ephemeral }),
+})
 for (const [handler, { script }] of Object.entries(jobs)) {
   node.run(handler, async (task) => {
     outputs[handler] = (await task.spawn('sh', ['-c', `exec 2>&1; ${script}`])).stdout.trim()

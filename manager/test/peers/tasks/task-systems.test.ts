@@ -41,6 +41,20 @@ describe('tasks on the ready-made worker', requires('mount', 'user namespaces'),
     })
   })
 
+  describePeer('with the option ephemeral', needs('ip', 'git'), () => {
+    it.each([
+      ['/dev/shm/leastwise-home', []],
+      ['/leastwise-home', asUser()],
+    ])('have their secret, and the empty home %s for git', async (home, rights) => {
+      const job = {
+        script: `${READ_SECRET}; ls -A; git config --global user.name job && echo " $PWD"`,
+        ephemeral: true,
+      }
+      const { outputs, warnings } = await runJobs({ rights, worker }, { a: job, b: job })
+      expect({ outputs, warnings }).toEqual({ outputs: { a: `otter ${home}`, b: `otter ${home}` }, warnings: [] })
+    })
+  })
+
   describePeer('that lies below /usr', needs('ip'), () => {
     it('cause one warning, and their scripts still start', async () => {
       const job = { script: 'sh /usr/src/app/job.sh' }
