@@ -62,6 +62,17 @@ function moveSharedSections(pages) {
   return { pageFile: SHARED_FILE, calls, types, innerTypes, sharedCalls: [], sharedTypes: [], reachablePages: [] }
 }
 
+/** A type that several entry points of one package export keeps its section on the first of their pages. */
+function dropRepeatedTypes(pages) {
+  const placed = new Set()
+  for (const page of pages) {
+    const isPlaced = ([, symbol]) => placed.has(symbol)
+    page.sharedTypes.push(...page.types.filter(isPlaced))
+    page.types = page.types.filter((each) => !isPlaced(each))
+    for (const [, symbol] of page.types) placed.add(symbol)
+  }
+}
+
 /**
  * Gives each page of the SDK its sections, and the pages to which it may link. Returns the shared page.
  *
@@ -76,6 +87,7 @@ export function placeSections(pages, checker) {
 
   const sharedPage = moveSharedSections(smallPages)
   for (const page of smallPages) page.reachablePages.push(sharedPage)
+  dropRepeatedTypes(frontsFirst)
 
   // `trust` has no tarball of its own, so it may link to each package.
   for (const page of pages.filter(isOfTrust)) {
