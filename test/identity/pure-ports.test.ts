@@ -23,6 +23,10 @@ it('a forged CSR is refused also without a verifier', async () => {
   expect((await identity.issueCertificate(ca, csr.pem, grant, ports)).publicKey).toEqual(csr.publicKey)
 })
 
+it('selfSignedRoot blames the clock at the time 0, where mock timers and Cloudflare Workers begin', async () => {
+  await expect(identity.selfSignedRoot(signer, { ...systemPorts, now: 0 })).rejects.toThrow(/^now is 0.*set the clock$/)
+})
+
 describe('an asynchronous verifier', () => {
   const options = { ...trust, now: Date.now(), verifier: webVerifier as never }
 

@@ -109,7 +109,7 @@ function secretCall({ model }: World, type: 'create' | 'remove' | 'update', id: 
     apply() {
       if (type === 'create' && model.secrets.has(id)) return 'SECRET_EXISTS'
       if (type !== 'create' && !model.secrets.has(id)) return 'SECRET_UNKNOWN'
-      const isGranted = [...model.tokens.values()].some((node) => node?.secretIds.has(id))
+      const isGranted = [...model.tokens.values()].some((node) => node?.secretIds.has(id) === true)
       if (type === 'remove' && isGranted) return 'SECRET_IN_USE'
       if (type === 'remove') model.secrets.delete(id)
       else model.secrets.set(id, value)
@@ -227,7 +227,7 @@ it('two servers answer as a plain model does, whatever happens to their writes',
   const steps = fc.array(step, { minLength: 40, maxLength: 40 })
   await fc.assert(
     fc.asyncProperty(steps, (each) => runSteps(each, seen)),
-    { seed: 1, numRuns: 12, endOnFailure: true, unbiased: true },
+    { seed: 1, numRuns: 12, endOnFailure: true, plugins: [fc.unbiased()] },
   )
   // The seed must reach each fault, and the races that the rule is for.
   const races = ['overtaken: TOKEN_EXHAUSTED', 'overtaken: SECRET_UNKNOWN', 'overtaken: SECRET_IN_USE']

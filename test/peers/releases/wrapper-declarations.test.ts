@@ -10,7 +10,7 @@ import { BUILD_LIMIT_MS, installProject, lacksPackage } from '../support/user-pr
 
 const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { readonly exports: object }
 const ENTRIES = Object.keys(exports)
-  .filter((subpath) => /^\.\/(identity|raftlog|secrets|tokens|trust)(\/|$)/.test(subpath))
+  .filter((subpath) => /^\.\/(identity|raftlog|secrets|stores|tokens|trust)(\/|$)/.test(subpath))
   .map((subpath) => `leastwise${subpath.slice(1)}`)
 
 const isCall = (value: unknown): boolean => typeof value === 'function' && !String(value).startsWith('class')

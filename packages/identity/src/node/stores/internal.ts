@@ -12,6 +12,7 @@ export {
   type SqlHandle,
   type SqliteHandle,
   type SqlStoreOptions,
+  type Store,
   type StoreOptions,
   sqliteStore,
   storeTables,
