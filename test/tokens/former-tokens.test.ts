@@ -25,3 +25,16 @@ it('a stored token without the hash of its roots works once an outdated trust bu
   roots = trustBundle
   expect(await tokens.redeem(token)).toMatchObject({ role: 'worker' })
 })
+
+it('a token with the hash of its roots is refused for other roots, even if its text names them', async () => {
+  let roots = rootCertificates[0]!
+  await using tokens = await openJoinTokens({ directory: tempDir(), trustBundle: () => roots })
+  const { token: oldToken } = await tokens.create({ role: 'worker' })
+  roots = rootCertificates[1]!
+  const { token: newToken } = await tokens.create({ role: 'worker' })
+
+  // The secret is the last part of a token, and the digest of the roots stands before it.
+  const rewritten = [...newToken.split('-').slice(0, -1), oldToken.split('-').at(-1)].join('-')
+  await expect(tokens.redeem(rewritten)).rejects.toThrowCode('TOKEN_REVOKED')
+  expect(tokens.list().map(({ state }) => state)).toEqual(['revoked', 'live'])
+})

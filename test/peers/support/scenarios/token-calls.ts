@@ -61,13 +61,17 @@ async function play(stage: Stage): Promise<void> {
     known.push({ token, id: created.id })
     return created
   }
+  /** The holder of an old token can write the digest of newer roots before its secret. */
+  const withNewestDigest = (token: string): string =>
+    [...known.at(-1)!.token.split('-').slice(0, -1), token.split('-').at(-1)].join('-')
   const callAtRandom = async (who: string, server: JoinTokens, { id, token }: Token): Promise<void> => {
     const terms = { role: 'worker', uses: dice.pick([1, 2, Infinity]), zone: dice.pick([undefined, 'pay']) } as const
     const roll = dice.below(100)
     if (roll < 20) await trace.call(`${who} create`, () => server.create(terms), keep)
     else if (roll < 25) await trace.call(`${who} rotate`, () => server.rotate({ ...terms, overlapMs: 5000 }), keep)
     else if (roll < 35) await trace.call(`${who} revoke`, () => server.revoke(id))
-    else if (roll < 45) await trace.callWithStack(`${who} redeem`, () => server.redeem(token))
+    else if (roll < 45) await trace.callWithStack(`${who} redeem`, () => server.redeem(withNewestDigest(token)))
+    else if (roll < 55) await trace.callWithStack(`${who} redeem`, () => server.redeem(token))
     else await trace.callWithStack(`${who} redeem`, () => server.redeem(token, { csr: dice.pick([...requests, '']) }))
   }
 
@@ -88,5 +92,13 @@ async function play(stage: Stage): Promise<void> {
 export const TOKEN_CALLS: Scenario = {
   play,
   seeds: 20,
-  cases: ['is overtaken', 'STORE_FAILED', 'TOKEN_EXHAUSTED', 'TOKEN_EXPIRED', 'TOKEN_REVOKED', 'CA_DIGEST_MISMATCH'],
+  cases: [
+    'is overtaken',
+    'STORE_FAILED',
+    'TOKEN_EXHAUSTED',
+    'TOKEN_EXPIRED',
+    'TOKEN_REVOKED',
+    'CA_DIGEST_MISMATCH',
+    'for other roots',
+  ],
 }
