@@ -22,7 +22,7 @@ const sdkText = pages
   .join('\n')
 
 it('the API of the SDK has one section for each call and type', () => {
-  const headings = sdkText.match(/^### .+/gm) ?? []
+  const headings: readonly string[] = sdkText.match(/^### .+/gm) ?? []
   const repeated = new Set(headings.filter((heading, at) => headings.indexOf(heading) !== at))
   expect(headings).toContain('### `memoryStore`')
   // Several packages each declare a type of their own with these names.
