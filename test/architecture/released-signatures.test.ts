@@ -23,14 +23,17 @@ type Misfits<Released, Present> = {
   [Name in keyof Released]: Present extends Record<Name, Released[Name]> ? never : Name
 }[keyof Released]
 
+/** With this constraint, the compiler's error names the call. */
+type None<Name extends never> = Name
+
 it('each call still fits its released signature', () => {
-  expectTypeOf<Misfits<typeof identityReleased, typeof identity>>().toEqualTypeOf<never>()
-  expectTypeOf<Misfits<typeof identityNodeReleased, typeof identityNode>>().toEqualTypeOf<never>()
-  expectTypeOf<Misfits<typeof raftlogReleased, typeof raftlog>>().toEqualTypeOf<never>()
-  expectTypeOf<Misfits<typeof raftlogNodeReleased, typeof raftlogNode>>().toEqualTypeOf<never>()
-  expectTypeOf<Misfits<typeof secretsReleased, typeof secrets>>().toEqualTypeOf<never>()
-  expectTypeOf<Misfits<typeof secretsNodeReleased, typeof secretsNode>>().toEqualTypeOf<never>()
-  expectTypeOf<Misfits<typeof tokensReleased, typeof tokens>>().toEqualTypeOf<never>()
+  expectTypeOf<None<Misfits<typeof identityReleased, typeof identity>>>().toBeNever()
+  expectTypeOf<None<Misfits<typeof identityNodeReleased, typeof identityNode>>>().toBeNever()
+  expectTypeOf<None<Misfits<typeof raftlogReleased, typeof raftlog>>>().toBeNever()
+  expectTypeOf<None<Misfits<typeof raftlogNodeReleased, typeof raftlogNode>>>().toBeNever()
+  expectTypeOf<None<Misfits<typeof secretsReleased, typeof secrets>>>().toBeNever()
+  expectTypeOf<None<Misfits<typeof secretsNodeReleased, typeof secretsNode>>>().toBeNever()
+  expectTypeOf<None<Misfits<typeof tokensReleased, typeof tokens>>>().toBeNever()
 })
 
 it('a call does not fit if it is gone, takes less, needs more, or returns less', () => {
