@@ -41,6 +41,11 @@ describe('openAuthority', () => {
     await expect(openAuthority(parts, { verifier })).rejects.toThrowCode('AUTHORITY_KEY_MISMATCH')
   })
 
+  it('says that the bytes of a key are no signer', async () => {
+    const parts = { certificate: old.root, signer: old.rootKey as unknown as Signer }
+    await expect(openAuthority(parts, { verifier })).rejects.toThrow(/^signer must be/)
+  })
+
   it('refuses a signer that reports the right public key, but has another private key or key type', async () => {
     const liar: Signer = { keyType: 'p256', publicKey: old.root.publicKey, sign: createNodeKey().sign }
     await expect(openAuthority({ certificate: old.root, signer: liar }, { verifier })).rejects.toThrowCode(
