@@ -38,7 +38,9 @@ export function createClaimRoute({ identity, secrets, queue, filesOfJob }) {
       await grantTask(identity.peerOf(request, 'worker'), jobId)
       response.end()
     } catch (error) {
-      response.writeHead(403).end(error.code ?? 'FAILED')
+      // After any other error, such as an outage of the database, the worker repeats its claim.
+      const isRefusal = /^(JOB|PEER|SECRET)_/.test(error.code)
+      response.writeHead(isRefusal ? 403 : 503).end(error.code ?? 'FAILED')
     }
   }
 }

@@ -75,6 +75,13 @@ describePeer('workers of BullMQ that claim their tasks', needs('redis-server', '
     expect(await outcomeOf('lateTask')).toBe('the task has not arrived in time')
   })
 
+  it('lose no attempt in a short outage of the server, and name the cause after a long one', async () => {
+    expect(await outcomeOf('outage')).toEqual({
+      shortOutage: '4242',
+      longOutage: 'the task has not arrived in time: the claim has failed: 503 STORE_FAILED',
+    })
+  })
+
   it("stop the job at an eviction, and close the page's worker", async () => {
     expect(await outcomeOf('eviction')).toEqual({ ended: 'evicted', isFileLeft: false })
   })

@@ -4,9 +4,9 @@ import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'bullmq'
 import { memoryStore, openIdentity } from 'leastwise/identity/node'
-import { keepReleasing } from './claim-server.mjs'
+import { createClaimRoute, keepReleasing } from './claim-server.mjs'
 import { receiveClaimedTasks } from './claim-worker.mjs'
-import { ca, url as joinUrl, secrets, tokens, worker } from './cluster.mjs'
+import { ca, url as joinUrl, secrets, identity as serverIdentity, tokens, worker } from './cluster.mjs'
 import { queue } from './queue-server.mjs'
 
 const [url, connection] = ['https://127.0.0.1:8444', { host: '127.0.0.1', port: 6379 }]
@@ -106,6 +106,29 @@ const scenarios = {
     stop.abort()
     await ended
     return await attempt(await pullNew('charge'))
+  },
+
+  async outage() {
+    let [failuresLeft, isDown] = [2, false]
+    const grant = async (task) => {
+      if (isDown || failuresLeft === 0) throw Object.assign(new Error('the database is down'), { code: 'STORE_FAILED' })
+      await secrets.grant(task)
+    }
+    const filesOfJob = new Map([['charge', { card: 'card' }]])
+    const route = createClaimRoute({ identity: serverIdentity, secrets: { ...secrets, grant }, queue, filesOfJob })
+    // The first claim loses its connection, and the second one meets a failing database.
+    const server = serverIdentity.serveHttps({}, (request, response) => {
+      failuresLeft -= 1
+      if (failuresLeft === 1) request.socket.destroy()
+      else void route(request, response)
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const failingUrl = `https://127.0.0.1:${server.address().port}`
+    const patient = await joinWorker('pay', { url: failingUrl })
+    const shortOutage = await patient.attempt(await patient.pullNew('charge'))
+    isDown = true
+    const hasty = await joinWorker('pay', { url: failingUrl, timeoutMs: 5000 })
+    return { shortOutage, longOutage: await hasty.attempt(await hasty.pullNew('charge')) }
   },
 
   async eviction() {
