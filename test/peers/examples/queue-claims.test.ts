@@ -64,11 +64,16 @@ describePeer('workers of BullMQ that claim their tasks', needs('redis-server', '
   })
 
   it('lose the task of an ended attempt, at its retry or without one', async () => {
+    const secondAttempt = expect.stringMatching(/^queue\.pay\.1\.\w+\.2$/) as string
     expect(await outcomeOf('endedAttempts')).toEqual({
-      afterRetry: ['other-task', 'queue.pay.1.2'],
-      whileRunning: ['other-task', 'queue.pay.1.2'],
+      afterRetry: ['other-task', secondAttempt],
+      whileRunning: ['other-task', secondAttempt],
       afterEnd: ['other-task'],
     })
+  })
+
+  it('get a task for a job with a long id, and for one with the id of an earlier job', async () => {
+    expect(await outcomeOf('jobIds')).toEqual({ longId: '4242', reusedId: '4242' })
   })
 
   it('fail an attempt whose task does not arrive', async () => {

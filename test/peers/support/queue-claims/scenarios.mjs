@@ -100,6 +100,18 @@ const scenarios = {
     return { afterRetry, whileRunning, afterEnd: await grantedIds() }
   },
 
+  async jobIds() {
+    const [first, second] = [await joinWorker('pay'), await joinWorker('pay')]
+    const options = { jobId: 'order-17', removeOnFail: true }
+    const job = await first.pullNew('charge', options)
+    await first.hold(job)
+    await fail(job)
+    return {
+      reusedId: await second.attempt(await second.pullNew('charge', options)),
+      longId: await second.attempt(await second.pullNew('charge', { jobId: 'orders/17/'.repeat(20) })),
+    }
+  },
+
   async lateTask() {
     const stop = new AbortController()
     const { attempt, pullNew, ended } = await joinWorker('pay', { signal: stop.signal, timeoutMs: 500 })
