@@ -1,6 +1,6 @@
 // Many tests cause warnings of the product on purpose. These are printed only if their test fails. Other warnings, such
 // as those of a leak or of a deprecated call, are always printed. Vitest runs this file anew before each test file.
-import { beforeEach } from 'vitest'
+import { afterEach, beforeEach } from 'vitest'
 
 const isExpected = ({ name, code }: NodeJS.ErrnoException): boolean =>
   code === undefined ? ['Warning', 'ExperimentalWarning'].includes(name) : code.startsWith('LEASTWISE_')
@@ -22,4 +22,10 @@ beforeEach(({ onTestFailed }) => {
   onTestFailed(() => {
     for (const warning of held) console.warn(String(warning))
   })
+})
+
+// A test that means to cause this warning collects it with `collectWarnings`.
+afterEach(() => {
+  const unwanted = held.find(({ code }: NodeJS.ErrnoException) => code === 'LEASTWISE_NOT_PERSISTENT')
+  if (unwanted !== undefined) throw unwanted
 })

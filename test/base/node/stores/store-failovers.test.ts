@@ -162,6 +162,19 @@ describe('a refusal of an append through Sequelize', () => {
     expect(await store.append('a', 1, record).catch(String)).toEqual(expected)
   })
 
+  it.each([
+    [1, false],
+    [2, expect.stringContaining('may be stored')],
+  ])('is judged by mysqlStore after a duplicate key at attempt %i', async ($current, expected) => {
+    const query = (sql: string, { retry }: { readonly retry: Retry }): unknown[] => {
+      if (!sql.includes('INSERT')) return []
+      retry.report('trying', { $current })
+      throw Object.assign(new Error('Duplicate entry'), { code: 'ER_DUP_ENTRY' })
+    }
+    const store = mysqlStore({ query, authenticate: () => undefined } as never, { createTables: false })
+    expect(await store.append('a', 1, record).catch(String)).toEqual(expected)
+  })
+
   it("keeps the application's settings for retries", async () => {
     const report = vi.fn()
     const { handle, retries } = refusingSequelize(1, { retry: { max: 2, report }, query: { retry: { max: 7 } } })
