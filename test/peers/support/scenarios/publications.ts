@@ -116,6 +116,8 @@ async function play(stage: Stage): Promise<void> {
   }
   // The number of a file descriptor depends on the other open files, such as the publisher's lock.
   trace.leaveOut(/(?<=\/proc\/self\/fd\/)\d+/g)
+  // Release 0.15 has another name for the temporary file of `keys/seen`.
+  trace.leaveOut(/\.seen\.(?=#)|seen\.tmp\./g)
 }
 
 export const PUBLICATIONS: Scenario = {
