@@ -4,6 +4,7 @@ import { createServer, type RequestOptions } from 'node:https'
 import { checkServerIdentity } from 'node:tls'
 import { clientContextOptions } from '@leastwise/identity/node'
 import { type HotAgentOptions, hotAgent, hotTls, secureContextOptions } from '@leastwise/identity/node/parts'
+import { noEvictions } from '@leastwise/identity/parts'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { listenForTest } from '../../../support/forward-proxy.ts'
 import { testCluster } from '../../../support/test-authority.ts'
@@ -53,6 +54,22 @@ it.for([undefined, null, false])(
     await expect(call({ agent, checkServerIdentity: () => new Error('not pinned') })).rejects.toThrow('not pinned')
   },
 )
+
+it('a pure client needs its view of the evictions only in a handshake', async () => {
+  const { call, worker } = await startManager()
+  const readView = vi.fn((): typeof noEvictions => {
+    throw new Error('no list yet')
+  })
+  const evictions = {
+    get view() {
+      return readView()
+    },
+  }
+  const agent = keepAliveAgent(clientContextOptions(worker, 'swarm-manager', { evictions }))
+  await expect(call({ agent })).rejects.toThrow()
+  readView.mockReturnValue(noEvictions)
+  await call({ agent })
+})
 
 it('a pure client refuses an expired server that has given it a session ticket', async () => {
   const { call, worker } = await startManager()
