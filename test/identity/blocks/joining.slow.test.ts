@@ -220,7 +220,7 @@ describe('a renewal', () => {
     await until('the request', () => renew.mock.calls.length > 0)
     await (end === 'close' ? me.close() : clock.advance(60_000))
     await expect(renewal).rejects.toThrow(end === 'close' ? 'was closed' : 'the operation timed out')
-    const timeout = { name: 'TimeoutError', code: 'MANAGER_UNREACHABLE' }
+    const timeout = { name: 'TimeoutError', code: 'MANAGER_UNREACHABLE', retryable: true }
     await expect(renewal).rejects.toMatchObject(end === 'close' ? { code: 'ALREADY_CLOSED' } : timeout)
     expect(renew.mock.calls[0]?.[1].signal.aborted).toBe(true)
   })

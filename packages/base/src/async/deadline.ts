@@ -1,9 +1,12 @@
 import type { Clock } from '../ports.ts'
 import { type JoinedSignal, joinSignals } from './signals.ts'
 
-/** Returns a `TimeoutError` with one of our codes, in place of the number 23 that a `DOMException` inherits. */
+/** Returns a retryable `TimeoutError` with one of our codes, in place of the number 23 of a `DOMException`. */
 export const timeoutError = (code: string, message: string): Error =>
-  Object.defineProperty(new DOMException(message, 'TimeoutError'), 'code', { value: code, enumerable: true })
+  Object.defineProperties(new DOMException(message, 'TimeoutError'), {
+    code: { value: code, enumerable: true },
+    retryable: { value: true, enumerable: true },
+  })
 
 /**
  * Returns a signal that aborts with `signal`, or after `ms` with a `TimeoutError`. Always dispose the result: this
