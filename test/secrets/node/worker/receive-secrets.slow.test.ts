@@ -159,6 +159,18 @@ describe('receiveSecrets', () => {
     expect([task.signal.aborted, runs.length]).toEqual([false, 1])
   })
 
+  it('reports an outage if the CA lacks the node, and its renewal hangs', async () => {
+    const [clock, { ca, secrets }] = [createManualClock(), await openCluster()]
+    const identity = await openWorkerIdentity(() => ca)
+    const renewNow = vi.spyOn(identity, 'renewNow').mockReturnValue(new Promise(() => undefined))
+    const ask = async () => JSON.stringify({ ...JSON.parse(await secrets.assignments(identity)), tag: null })
+    const { errors } = startReceiver({ identity, ask, clock })
+    await until('the renewal', () => renewNow.mock.calls.length > 0)
+    await clock.advance(30_000)
+    await until('the error', () => errors.length > 0)
+    expect(errors).toMatchObject([{ name: 'TimeoutError', code: 'MANAGER_UNREACHABLE' }])
+  })
+
   it('asks again if ask hangs, and once a second if the server never waits', async () => {
     const [clock, { ca, secrets }] = [createManualClock(), await openCluster()]
     const [identity, signals] = [await openWorkerIdentity(() => ca), [] as AbortSignal[]]
