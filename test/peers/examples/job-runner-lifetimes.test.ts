@@ -96,7 +96,14 @@ describePeer("the job runner's administrator", needs('faketime') ?? lacksPackage
     await admin('laptop', 'jobs', { JOIN_TOKEN: await admin('admin', 'token admin') })
     await admin('admin', 'rotate-root')
     await expect.poll(async () => await admin('admin', 'rotation'), { timeout: 90_000 }).toMatch(/^\w{25}$/)
-    await admin('laptop', 'jobs')
+    expect(await admin('laptop', 'rotation')).toBe('')
     expect(await admin('admin', 'rotation')).toBe('')
+  })
+
+  it('begins no rotation with an argument', async () => {
+    const { admin, countRenewals } = await startWith(90 * DAY_MS)
+    await expect(admin('admin', 'rotate-root --exposed')).rejects.toThrow('takes no arguments')
+    await admin('admin', 'jobs')
+    expect(countRenewals()).toBe(0)
   })
 })
