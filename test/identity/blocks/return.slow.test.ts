@@ -66,6 +66,17 @@ describe('an expired worker of the blocks', () => {
     expect(warnings()).toEqual(count === 15 ? [expect.stringContaining('repeat the calls of ca.evict')] : [])
   })
 
+  it('learns that it is too late if its certificate in a backup is past the grace period', async () => {
+    const { worker, outage, backup } = await openWorld({ graceMs: HOUR_MS })
+    const [{ me }, restore] = [await worker(), await backup()]
+    restoreWarnings()
+    await outage(0.9 * HOUR_MS, me)
+    await me.renewNow()
+    await outage(1.5 * HOUR_MS, me)
+    await restore()
+    expect(await refusalOf(me.renewNow())).toBe('IDENTITY_EXPIRED')
+  })
+
   it('returns through a host that signs by its own login, and takes only short requests', async () => {
     const { clock, server } = await openWorld()
     const [grant, lengths] = [newGrant(), [] as number[]]

@@ -46,6 +46,17 @@ async function createRequests(file: IdentityFile, key: PendingKey, claim: Return
   return returns
 }
 
+/** An application's own transport may pass the code of a refusal only in a message. */
+const mentions = (error: unknown, code: string): boolean =>
+  `${errorCodeOf(error)} ${asError(error).message}`.includes(code)
+
+/**
+ * Whether the error of the long request says more than that of the short one. A refusal for its size would hide the
+ * cause. But the request may succeed after an outage, and `IDENTITY_EXPIRED` shows that the CA has accepted the links.
+ */
+const explainsMore = (error: unknown): boolean =>
+  errorCodeOf(error) === 'MANAGER_UNREACHABLE' || mentions(error, 'IDENTITY_EXPIRED')
+
 /**
  * Asks for the certificate of an expired node. The same text is repeated while it is valid, also after a restart,
  * because a host may hold a request until somebody approves it.
@@ -64,16 +75,14 @@ export async function requestReturn(
     await ask(shortRequest).catch(async (error: unknown) => {
       if (longRequest === undefined || saysEvicted(error)) throw error
       return await ask(longRequest).catch((secondError: unknown) => {
-        // Normally the first error is thrown, because a refusal of the long request for its size would hide the cause.
-        // But an outage is reported as such, because the long request may succeed after it.
-        throw errorCodeOf(secondError) === 'MANAGER_UNREACHABLE' ? secondError : error
+        throw explainsMore(secondError) ? secondError : error
       })
     })
   const earlierRequests = storedRequests(file, key, claim.at)
   if (earlierRequests === null) return await askShortThenLong(await createRequests(file, key, claim))
   return await askShortThenLong(earlierRequests).catch(async (error: unknown) => {
     // The clock of the CA is ahead, so the request has ended earlier there.
-    if (!`${errorCodeOf(error)} ${asError(error).message}`.includes('RECOVERY_CHALLENGE_EXPIRED')) throw error
+    if (!mentions(error, 'RECOVERY_CHALLENGE_EXPIRED')) throw error
     return await askShortThenLong(await createRequests(file, key, claim))
   })
 }
