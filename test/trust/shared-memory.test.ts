@@ -5,8 +5,8 @@ import { clearWrapper } from '@leastwise/raftlog'
 import { createTrust, openTrust, type Trust } from '@leastwise/trust'
 import { createPublisher, directorySource, systemTrust } from '@leastwise/trust/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeSeen } from '../../packages/trust/src/verify/seen.ts'
-import { wouldForget } from '../../packages/trust/src/verify/seen-order.ts'
+import { mergeSeen } from '../../packages/trust/src/verify/merge-seen.ts'
+import { decodeSeen, encodeSeen } from '../../packages/trust/src/verify/seen.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 describe('processes that share the file of what a node has seen', () => {
@@ -28,9 +28,44 @@ describe('processes that share the file of what a node has seen', () => {
     // The lagging process stores its metadata again when it has caught up.
     await publisher.renew()
     cpSync(published, mirror, { recursive: true })
-    const before = readFileSync(file)
+    const storedTimestamp = (): number => decodeSeen(readFileSync(file)).versions.get('timestamp')!
+    const before = storedTimestamp()
     await lagging.refresh()
-    expect(wouldForget(readFileSync(file), before)).toBe(true)
+    expect(storedTimestamp()).toBeGreaterThan(before)
+  })
+
+  it.each([
+    ['a newer timestamp', 'snapshot', 'before'],
+    ['a newer timestamp', 'snapshot', 'after'],
+    ['a newer root', 'timestamp', 'before'],
+    ['a newer root', 'timestamp', 'after'],
+  ])('keep a withdrawal, and %s of a refresh that has got no %s %s it', async (_, missingRole, moment) => {
+    const [directory, mirror, file] = [tempDir(), tempDir(), join(tempDir(), 'seen')]
+    const published = join(directory, 'public')
+    const publisher = await createPublisher({ directory, wrapper: clearWrapper })
+    await publisher.sign({ old: { command: ['/bin/false'] } })
+    const root = readFileSync(join(published, 'root.json'))
+    await (await createTrust(root, systemTrust({ file, source: directorySource(published) }))).refresh()
+    await publisher.sign({ old: null })
+    cpSync(published, mirror, { recursive: true })
+    await (missingRole === 'snapshot' ? publisher.renew() : publisher.rotate('root'))
+
+    const fetch = async (name: string, maxBytes: number) =>
+      name.includes(missingRole) ? null : await directorySource(published).fetch(name, maxBytes)
+    const failing = await openTrust(systemTrust({ file, source: { fetch } }))
+    const startOnMirror = async () => await openTrust(systemTrust({ file, source: directorySource(mirror) }))
+    const informed = await startOnMirror()
+    const fail = async () => await expect(failing.refresh()).rejects.toThrowCode('METADATA_MISSING')
+    if (moment === 'before') await fail()
+    await informed.refresh()
+    if (moment === 'after') await fail()
+
+    const stored = decodeSeen(readFileSync(file))
+    expect(Buffer.from(stored.files.get('timestamp')!)).toEqual(readFileSync(join(mirror, 'timestamp.json')))
+    expect(Buffer.from(stored.root)).toEqual(readFileSync(join(published, 'root.json')))
+    const restarted = await startOnMirror()
+    expect(restarted.repository()).not.toBe(null)
+    if (missingRole === 'snapshot') await expect(restarted.refresh()).rejects.toThrowCode('METADATA_ROLLED_BACK')
   })
 
   it('name each other if one disturbs each attempt to write', async () => {
@@ -49,26 +84,41 @@ describe('processes that share the file of what a node has seen', () => {
   })
 })
 
-type Versions = readonly [root: number, timestamp: number, snapshot: number, timestampInForce: number]
+type State = readonly [root: number, onlineKey: string, timestamp: number, snapshot: number, timestampInForce: number]
 
-function stateWith([root, timestamp, snapshot, inForce]: Versions): Uint8Array {
-  const fileOf = (version: number): Uint8Array => Buffer.from(JSON.stringify({ signed: { version } }))
-  const versions = new Map(Object.entries({ timestamp, snapshot }))
-  return encodeSeen({ root: fileOf(root), versions, time: 0, files: new Map([['timestamp', fileOf(inForce)]]) })
+function stateWith([root, onlineKey, timestamp, snapshot, inForce]: State): Uint8Array {
+  const fileOf = (signed: object): Uint8Array => Buffer.from(JSON.stringify({ signed }))
+  const roles = { timestamp: { keyids: ['id'] }, snapshot: { keyids: ['id'] } }
+  return encodeSeen({
+    root: fileOf({ version: root, roles, keys: { id: { keyval: { public: onlineKey } } } }),
+    versions: new Map(Object.entries({ timestamp, snapshot })),
+    time: 0,
+    files: new Map([['timestamp', fileOf({ version: inForce })]]),
+  })
 }
 
-it.each<[string, Versions, boolean]>([
-  ['the same versions', [2, 5, 5, 5], false],
-  ['newer versions', [2, 6, 6, 6], false],
-  ['a newer root, whose other versions begin again', [3, 1, 1, 1], false],
-  ['an older root', [1, 9, 9, 9], true],
-  ['an older timestamp', [2, 4, 5, 5], true],
-  ['an older snapshot', [2, 6, 4, 5], true],
-  ['older files, after a refresh that has failed halfway', [2, 6, 6, 4], true],
-])('whether the node forgets something by a state with %s', (_, versions, forgets) => {
-  expect(wouldForget(stateWith([2, 5, 5, 5]), stateWith(versions))).toBe(forgets)
+it.each<[string, State, State]>([
+  ['the same versions', [2, 'a', 5, 5, 5], [2, 'a', 5, 5, 5]],
+  ['newer versions', [2, 'a', 6, 6, 6], [2, 'a', 6, 6, 6]],
+  ['an older timestamp', [2, 'a', 4, 5, 5], [2, 'a', 5, 5, 5]],
+  ['an older snapshot', [2, 'a', 6, 4, 5], [2, 'a', 6, 5, 5]],
+  ['older files, after a refresh that has failed halfway', [2, 'a', 6, 6, 4], [2, 'a', 6, 6, 5]],
+  ['a newer root with the same keys', [3, 'a', 1, 1, 1], [3, 'a', 5, 5, 5]],
+  ['an older root with the same keys', [1, 'a', 9, 9, 9], [2, 'a', 9, 9, 9]],
+  ['a newer root with other keys, whose versions begin again', [3, 'b', 1, 1, 1], [3, 'b', 1, 1, 1]],
+  ['a root after the next one, which may have had other keys', [4, 'a', 1, 1, 1], [4, 'a', 1, 1, 1]],
+  ['an older root, whose lost keys have raised the versions', [1, 'b', 9, 9, 9], [2, 'a', 5, 5, 5]],
+  ['the root of another repository', [2, 'b', 1, 1, 1], [2, 'b', 1, 1, 1]],
+])('what is stored after a state with %s', (_, next, merged) => {
+  expect(mergeSeen(stateWith([2, 'a', 5, 5, 5]), stateWith(next))).toEqual(stateWith(merged))
 })
 
-it('a damaged state may be replaced', () => {
-  expect(wouldForget(Buffer.from('damaged'), stateWith([1, 1, 1, 1]))).toBe(false)
+it('the files from before the versions began again give way to the new ones', () => {
+  const next = stateWith([3, 'b', 1, 1, 1])
+  expect(mergeSeen(stateWith([3, 'b', 1, 1, 9]), next)).toEqual(next)
+})
+
+it('a damaged state is replaced', () => {
+  const next = stateWith([1, 'a', 1, 1, 1])
+  expect(mergeSeen(Buffer.from('damaged'), next)).toBe(next)
 })

@@ -1,9 +1,10 @@
 import { hash } from 'node:crypto'
-import { replaceSharedFile } from '@leastwise/base/node'
+import { equalBytes } from '@leastwise/base'
+import { replaceSharedFile, type SharedFileOutcome } from '@leastwise/base/node'
 import { TrustError } from '../errors.ts'
 import { formatCause } from '../failure-cause.ts'
 import type { TrustMemory } from '../ports.ts'
-import { wouldForget } from '../verify/seen-order.ts'
+import { mergeSeen } from '../verify/merge-seen.ts'
 import { readBounded } from './bounded-read.ts'
 
 /** This is too little if each file of a repository has its largest size. But a real repository has a few megabytes. */
@@ -18,18 +19,27 @@ const failed = (cause: unknown): TrustError =>
  * Stores a node's trusted root and verified metadata in one file of mode 0600. Its directory must exist, and no other
  * user may write there.
  *
- * Several processes may share the file. If another one has stored newer metadata since the last `load`, `save` leaves
- * that metadata in place. So a process with a lagging source cannot make the node forget a withdrawal.
+ * Several processes may share the file. If another one has stored newer metadata since the last `load`, `save` keeps
+ * that metadata too. So a process with a lagging source cannot make the node forget a withdrawal.
  *
  * @returns The store. Both of its methods reject with `STATE_FAILED` if the file cannot be accessed.
  */
 export const fileMemory = (path: string): TrustMemory => {
-  /** The digest of the bytes that this store has loaded or saved last. Before the first `load`, it replaces any. */
+  /** The digest of the bytes of the last `load` or `save`. Before the first `load`, it replaces any. */
   let knownDigest: string | null = null
-  const mayReplaceBy = async (bytes: Uint8Array): Promise<boolean> => {
-    if (knownDigest === null) return true
+  const withStoredMetadata = async (bytes: Uint8Array): Promise<Uint8Array> => {
+    if (knownDigest === null) return bytes
     const stored = await readBounded(path, MAX_MEMORY_BYTES)
-    return stored === null || digestOf(stored) === knownDigest || !wouldForget(stored, bytes)
+    return stored === null || digestOf(stored) === knownDigest ? bytes : mergeSeen(stored, bytes)
+  }
+  const store = async (bytes: Uint8Array): Promise<SharedFileOutcome> => {
+    // Each further round follows a write of newer metadata by another process.
+    for (;;) {
+      const merged = await withStoredMetadata(bytes)
+      const isStillNewest = async (): Promise<boolean> => equalBytes(await withStoredMetadata(bytes), merged)
+      const outcome = await replaceSharedFile(path, merged, isStillNewest)
+      if (outcome !== 'refused') return outcome
+    }
   }
   return {
     load: async () => {
@@ -41,7 +51,7 @@ export const fileMemory = (path: string): TrustMemory => {
       return bytes
     },
     save: async (bytes) => {
-      const outcome = await replaceSharedFile(path, bytes, () => mayReplaceBy(bytes)).catch((error: unknown) => {
+      const outcome = await store(bytes).catch((error: unknown) => {
         throw failed(error)
       })
       if (outcome === 'disturbed')
@@ -49,7 +59,8 @@ export const fileMemory = (path: string): TrustMemory => {
           'STATE_FAILED',
           'other processes keep writing the file of what was seen; give each process its own file or directory',
         )
-      if (outcome === 'replaced' && knownDigest !== null) knownDigest = digestOf(bytes)
+      // If the file has more than `bytes`, it differs from this digest, and so the next save merges again.
+      if (knownDigest !== null) knownDigest = digestOf(bytes)
     },
   }
 }
