@@ -11,12 +11,14 @@ import { headAt } from '../../ports/anchor.ts'
 import { fakeFs } from '../../support/fake-fs.ts'
 import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
+import { collectWarnings } from '../../support/warnings.ts'
+import { counted, fakeCounter } from '../support/anchor-support.ts'
 
 const bytesOf = (value: number): Uint8Array => new Uint8Array(100).fill(value)
 const outcomeOf = async (call: Promise<unknown>) => await call.then(() => 'done', errorCodeOf)
 
 /** Runs `act` before each call of a function of `node:fs/promises`, until the test ends. */
-function beforeEachCall(name: 'open' | 'rename', act: (path: string) => Promise<void> | void): void {
+function beforeEachCall(name: 'open' | 'readdir' | 'rename', act: (path: string) => Promise<void> | void): void {
   const original = fs[name] as (...given: unknown[]) => Promise<unknown>
   const install = (call: typeof original): void => {
     Object.assign(fs, { [name]: call })
@@ -52,6 +54,26 @@ describe('fileAnchor', () => {
     expect(readdirSync(dirname(path))).toEqual(['head'])
   })
 
+  it('takes the head of one of three racing writers that have each written before', async () => {
+    const path = join(tempDir(), 'head')
+    const anchors = [fileAnchor(path), fileAnchor(path), fileAnchor(path)]
+    for (const [place, anchor] of anchors.entries())
+      await anchor.advance(headAt(BigInt(place + 1)), await anchor.read())
+    const outcomes = await Promise.all(
+      anchors.map(async (anchor, place) => await outcomeOf(anchor.advance(headAt(BigInt(place + 4)), headAt(3n)))),
+    )
+    expect(outcomes.toSorted()).toEqual(['ANCHOR_CONFLICT', 'ANCHOR_CONFLICT', 'done'])
+    expect(readdirSync(dirname(path))).toEqual(['head'])
+  })
+
+  it('removes what killed writers have left', async () => {
+    const path = join(tempDir(), 'head')
+    for (const ending of ['.tmp', '.tmp.0123456789abcdef', '.tmp.after-none', '.tmp.after-0123456789abcdef'])
+      writeFileSync(path + ending, '')
+    await fileAnchor(path).advance(headAt(1n), null)
+    expect(readdirSync(dirname(path))).toEqual(['head'])
+  })
+
   it('accepts racing writers of the same head', async () => {
     const path = join(tempDir(), 'head')
     await Promise.all([1, 2, 3].map(async () => await fileAnchor(path).advance(headAt(1n), null)))
@@ -64,6 +86,39 @@ describe('fileAnchor', () => {
     disturbEachWrite()
     await expect(anchor.advance(headAt(1n), null)).rejects.toThrowCode('ANCHOR_CONFLICT')
   })
+})
+
+it.each([
+  ['fileAnchor', fileAnchor],
+  ['counterAnchor with headFile', (path: string) => counted(fakeCounter(), headFile(path))],
+])('%s lists its directory only at the first write, and gives no warning', async (_, createAnchor) => {
+  const [path, warnings] = [join(tempDir(), 'head'), collectWarnings()]
+  const listed: string[] = []
+  beforeEachCall('readdir', (directory) => void listed.push(directory))
+  const anchor = createAnchor(path)
+  for (const count of [1n, 2n, 3n]) await anchor.advance(headAt(count), await anchor.read())
+  expect([listed, readdirSync(dirname(path)), warnings()]).toEqual([[dirname(path)], ['head'], []])
+})
+
+it('headFile warns if another process has replaced the file since the last load, and saves', async () => {
+  const [path, warnings] = [join(tempDir(), 'head'), collectWarnings('LEASTWISE_SECOND_WRITER')]
+  const file = headFile(path)
+  await file.load()
+  await headFile(path).save(bytesOf(1))
+  expect(warnings()).toEqual([])
+  await file.save(bytesOf(2))
+  expect(warnings()).toEqual([expect.stringContaining(`another process has also written ${path}`)])
+  expect(await file.load()).toEqual(bytesOf(2))
+})
+
+it('counterAnchor names the process that has advanced between its reads of the counter and of the file', async () => {
+  const [counter, file] = [fakeCounter(), headFile(join(tempDir(), 'head'))]
+  const other = counted(counter, file)
+  const load = async (): Promise<Uint8Array | null> => {
+    for (const count of [1n, 2n]) await other.advance(headAt(count), await other.read())
+    return await file.load()
+  }
+  await expect(counted(counter, { ...file, load }).read()).rejects.toThrowCode('ANCHOR_CONFLICT')
 })
 
 it('headFile holds the whole content of one of its racing writers', async () => {

@@ -2,6 +2,7 @@
 // a killed writer, so the rules are checked after each step.
 import { basename } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { busyFileWriter } from '../../../../packages/base/src/node/directory/replace-busy-file.ts'
 import {
   replaceSharedFile,
   type SharedFileSteps,
@@ -31,7 +32,22 @@ interface Rules {
   readonly count: number
   /** A writer stops for good at the pause after this attempt. */
   readonly attempts: number
+  /** Whether the writers list the directory only if they find a claim. */
+  readonly claims?: boolean
   readonly change?: (steps: SharedFileSteps) => SharedFileSteps
+}
+
+const isClaim = (name: string): boolean => name.includes('.after-')
+const idle = async (): Promise<void> => undefined
+const OPEN_FILE = { write: idle, sync: idle, close: idle }
+
+/** Returns a writer with claims that is past its first write, which always lists the directory. */
+async function writerAfterFirstWrite(steps: SharedFileSteps): Promise<ReturnType<typeof busyFileWriter>> {
+  const present = { ...steps, create: async () => OPEN_FILE, list: async () => [], remove: idle, rename: idle }
+  const replace = busyFileWriter(NAME, present)
+  await replace(new Uint8Array(), 'earlier', async () => 'earlier')
+  Object.assign(present, steps)
+  return replace
 }
 
 /** Starts a writer that replaces only the first content. */
@@ -57,9 +73,14 @@ async function startWriter({ files, replaced }: Omit<Race, 'writers'>, id: numbe
   const nameOf = (path: string): string => (path === ownPath ? ownName() : basename(path))
   const steps: SharedFileSteps = {
     create: async (path) => {
+      if (isClaim(path)) {
+        const isNew = await step('claim', () => !files.has(path) && files.set(path, '').has(path))
+        if (!isNew) throw Object.assign(new Error('the file exists'), { code: 'EEXIST' })
+        return OPEN_FILE
+      }
       ownPath = path
       await step('create', () => void files.set(ownName(), `by ${id}`))
-      return { write: async () => undefined, sync: async () => undefined, close: async () => undefined }
+      return OPEN_FILE
     },
     list: async () => {
       const names = await step('list', () => [...files.keys()].sort())
@@ -83,12 +104,15 @@ async function startWriter({ files, replaced }: Omit<Race, 'writers'>, id: numbe
     },
   }
   const isFirst = async (): Promise<boolean> => await step('check', () => files.get(NAME) === FIRST_CONTENT)
+  const ownSteps = rules.change?.(steps) ?? steps
+  const replaceWithClaim = rules.claims === true ? await writerAfterFirstWrite(ownSteps) : null
+  const readId = async (): Promise<string> => ((await isFirst()) ? FIRST_CONTENT : 'other')
   await new Promise<void>((resolve) => {
     writer.onIdle = resolve
-    void replaceSharedFile(NAME, new Uint8Array(), isFirst, rules.change?.(steps) ?? steps).then(
-      end,
-      (error: unknown) => end(String(error)),
-    )
+    const replacing =
+      replaceWithClaim?.(new Uint8Array(), FIRST_CONTENT, readId) ??
+      replaceSharedFile(NAME, new Uint8Array(), isFirst, ownSteps)
+    void replacing.then(end, (error: unknown) => end(String(error)))
   })
   return writer
 }
@@ -117,7 +141,10 @@ function findFault({ writers, files, replaced }: Race): string | null {
   )
     return 'an outcome is wrong'
   const haveEnded = writers.every(({ nextStep }) => nextStep === null)
-  return haveEnded && files.size > 1 ? 'a temporary file was left' : null
+  // A writer that has stopped at a pause leaves its claim.
+  const hasStopped = writers.some(({ outcome }) => outcome === 'disturbed')
+  const left = [...files.keys()].filter((name) => name !== NAME && !(hasStopped && isClaim(name)))
+  return haveEnded && left.length > 0 ? 'a temporary file was left' : null
 }
 
 /** Visits each state that an order of steps can reach. Orders that lead to the same state are followed once. */
@@ -160,6 +187,16 @@ describe('the writers of a shared file', () => {
         'refused refused replaced',
       ],
     })
+  })
+
+  it('lose no write with claims, in any order of two writers, which both try twice', async () => {
+    // The first writer removes no file, so one of the two always succeeds.
+    const endings = ['disturbed replaced', 'refused replaced']
+    expect(await explore({ count: 2, attempts: 2, claims: true })).toEqual({ faults: [], endings })
+  })
+
+  it('lose no write with claims, in any order of three writers', { timeout: 300_000 }, async () => {
+    expect((await explore({ count: 3, attempts: 1, claims: true })).faults).toEqual([])
   })
 
   it('would lose a write if they left the temporary files of the others', async () => {

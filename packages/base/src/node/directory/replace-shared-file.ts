@@ -32,12 +32,15 @@ const TEMPORARY_ENDING = /^\.tmp(\.[0-9a-f]{16})?$/
 /** Two writers can remove each other's file. Each then tries again, after a random pause below the next limit. */
 const MAX_PAUSES_MS = [10, 20, 40, 80, 160, 320, 640, 1280, 2560, 2560]
 
-const systemSteps = (): SharedFileSteps => ({
+async function pauseRandomly(maxMs: number): Promise<void> {
+  await new Promise((resolve) => setTimeout(resolve, randomInt(maxMs)))
+}
+
+/** Returns the steps of the real file system. */
+export const systemSharedFileSteps = (): SharedFileSteps => ({
   ...systemFileSteps(),
   list: async (directory) => await readdir(directory),
-  pause: async (maxMs) => {
-    await new Promise((resolve) => setTimeout(resolve, randomInt(maxMs)))
-  },
+  pause: pauseRandomly,
 })
 
 async function removeOtherTemporaries(path: string, ownTemporary: string, steps: SharedFileSteps): Promise<void> {
@@ -76,6 +79,20 @@ async function tryToReplace(
   return outcome
 }
 
+/** Repeats an attempt to replace a file, after a random pause, for as long as other writers disturb it. */
+export async function repeatWhileDisturbed(
+  attempt: () => Promise<SharedFileOutcome>,
+  pause: SharedFileSteps['pause'] = pauseRandomly,
+): Promise<SharedFileOutcome> {
+  let outcome = await attempt()
+  for (const maxPauseMs of MAX_PAUSES_MS) {
+    if (outcome !== 'disturbed') break
+    await pause(maxPauseMs)
+    outcome = await attempt()
+  }
+  return outcome
+}
+
 /**
  * Replaces a file atomically and durably, with mode 0600. No other writer replaces it between `mayReplace` and this
  * replacement. If `mayReplace` returns false or throws, the file stays as it is. It may be called several times.
@@ -84,13 +101,7 @@ export async function replaceSharedFile(
   path: string,
   bytes: Uint8Array,
   mayReplace: () => Promise<boolean>,
-  steps: SharedFileSteps = systemSteps(),
+  steps: SharedFileSteps = systemSharedFileSteps(),
 ): Promise<SharedFileOutcome> {
-  let outcome = await tryToReplace(path, bytes, mayReplace, steps)
-  for (const maxPauseMs of MAX_PAUSES_MS) {
-    if (outcome !== 'disturbed') break
-    await steps.pause(maxPauseMs)
-    outcome = await tryToReplace(path, bytes, mayReplace, steps)
-  }
-  return outcome
+  return await repeatWhileDisturbed(async () => await tryToReplace(path, bytes, mayReplace, steps), steps.pause)
 }

@@ -98,6 +98,12 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
       await counter.increment(options)
       return { at: at + 1n, head: stored.head }
     }
+    // A file that is ahead may come from a process that has raised the counter since the read above.
+    if (stored.count > at && (await counter.read(options)) !== at)
+      throw new RaftLogError(
+        'ANCHOR_CONFLICT',
+        'another process is advancing the counter of the anchor; run one process on one copy of the log',
+      )
     const what =
       stored.count < at
         ? 'older than the counter, so it was rolled back, or another process has used the counter'

@@ -3,11 +3,13 @@
 //
 // A head is the anchor's record of the end of the log.
 
-import { copyArgument, createSerialQueue } from '@leastwise/base'
+import { checkString, copyArgument, createSerialQueue } from '@leastwise/base'
 import { planAdvance } from '../../../anchor/advance-rule.ts'
-import { decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../../anchor/anchor-head.ts'
+import { type AnchorHead, decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../../anchor/anchor-head.ts'
 import type { RollbackAnchor } from '../../../anchor/rollback-anchor.ts'
-import { headFile, saveHead } from './head-file.ts'
+import { contentIdOf, headWriter, readHead } from './head-file.ts'
+
+const decodeIfThere = (bytes: Uint8Array | null): AnchorHead | null => (bytes === null ? null : decodeAnchorHead(bytes))
 
 /**
  * Creates a rollback anchor in a file of mode 0600. Put the file on another disk, or on a network share. An attacker
@@ -15,7 +17,7 @@ import { headFile, saveHead } from './head-file.ts'
  *
  * If two processes advance the anchor at once, one of them gets `ANCHOR_CONFLICT`.
  *
- * @param path - The path of the file. Its directory must exist. Each write lists it, so keep few files there.
+ * @param path - The path of the file. Its directory must exist.
  * @returns The anchor. Its methods can also reject with `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, `DISK_FULL` or
  *   `LOG_FAILED`.
  *
@@ -28,27 +30,28 @@ import { headFile, saveHead } from './head-file.ts'
  * ```
  */
 export function fileAnchor(path: string): RollbackAnchor {
-  const file = headFile(path, MAX_HEAD_BYTES)
+  checkString('path', path)
   const inOrder = createSerialQueue()
-  const load = async () => {
-    const bytes = await file.load()
-    return bytes === null ? null : decodeAnchorHead(bytes)
-  }
+  const read = async (): Promise<Uint8Array | null> => await readHead(path, MAX_HEAD_BYTES)
+  const replace = headWriter(path, async () => contentIdOf(await read()))
   return {
     read: async (options) => {
       options?.signal?.throwIfAborted()
-      return await inOrder(load)
+      return await inOrder(async () => decodeIfThere(await read()))
     },
     advance: async (next, last, options) => {
       const head = copyArgument(next)
       const after = copyArgument(last)
       options?.signal?.throwIfAborted()
       await inOrder(async () => {
-        // `planAdvance` refuses a head that does not follow the stored one, and says whether the file must change.
-        // Read the file each time, because another process may have advanced the anchor.
-        const mustWrite = async (): Promise<boolean> => planAdvance(await load(), head, after).write
-        // The save asks again, at a moment when no other process can replace the file.
-        if (await mustWrite()) await saveHead(path, encodeAnchorHead(head), mustWrite)
+        // Read the file each time, because another process may have advanced the anchor. Each further round follows
+        // such an advance.
+        for (;;) {
+          const stored = await read()
+          // `planAdvance` refuses a head that does not follow the stored one, and says whether the file must change.
+          if (!planAdvance(decodeIfThere(stored), head, after).write) return
+          if (await replace(encodeAnchorHead(head), contentIdOf(stored))) return
+        }
       })
     },
   }

@@ -2,49 +2,87 @@
 //
 // The file holds the head, which is the anchor's record of the end of the log.
 
-import { checkString } from '@leastwise/base'
-import { hasModeBits } from '@leastwise/base/node'
+import { hash } from 'node:crypto'
+import { checkBytes, checkString, copyBytes } from '@leastwise/base'
+import { busyFileWriter, hasModeBits, warnOfSecondWriter } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import type { HeadFile } from '../../../extras/anchors/counter-anchor.ts'
-import { readSmallFile, replaceSmallFile } from '../../disk/small-file.ts'
+import { readSmallFile } from '../../disk/small-file.ts'
+import { guarded } from '../../disk/system-error.ts'
 
 const OTHERS_WRITE = 0o022
 // Large enough for the file of `counterAnchor`: the counter value, the head and the MAC.
 const MAX_FILE_BYTES = 1024
+const ID_LENGTH = 16
 
-/** Replaces the file of an anchor, unless `mayReplace` returns false or throws. */
-export async function saveHead(path: string, bytes: Uint8Array, mayReplace: () => Promise<boolean>): Promise<void> {
-  const outcome = await replaceSmallFile(path, bytes, mayReplace)
-  if (outcome === 'disturbed')
-    throw new RaftLogError(
-      'ANCHOR_CONFLICT',
-      'another process keeps writing the file of the anchor; run one process on one copy of the log',
-    )
+/** Returns a short digest of the content of an anchor's file. A missing file is null. */
+export const contentIdOf = (bytes: Uint8Array | null): string =>
+  bytes === null ? 'none' : hash('sha256', bytes).slice(0, ID_LENGTH)
+
+/** Reads the file of an anchor. Returns null if it does not exist. */
+export async function readHead(path: string, maxBytes: number): Promise<Uint8Array | null> {
+  return await readSmallFile(path, (found) => {
+    if (!found.isFile() || found.size > maxBytes) {
+      throw new RaftLogError(
+        'ANCHOR_MALFORMED',
+        'the anchor is not a regular file of the expected size; give the right path',
+      )
+    }
+    if (hasModeBits(found, OTHERS_WRITE)) {
+      throw new RaftLogError('DIRECTORY_UNSAFE', 'the anchor can be written by other users; set its mode to 0600')
+    }
+  })
+}
+
+/** Returns a function that replaces the file of an anchor, or returns false if its content has another id by then. */
+export function headWriter(
+  path: string,
+  readId: () => Promise<string>,
+): (bytes: Uint8Array, formerId: string) => Promise<boolean> {
+  const replace = busyFileWriter(path)
+  return async (bytes, formerId) => {
+    const outcome = await guarded(async () => await replace(bytes, formerId, readId))
+    if (outcome === 'disturbed')
+      throw new RaftLogError(
+        'ANCHOR_CONFLICT',
+        'another process keeps writing the file of the anchor; run one process on one copy of the log',
+      )
+    return outcome === 'replaced'
+  }
 }
 
 /**
  * Creates the `file` that `counterAnchor` needs: a small file of mode 0600 that is replaced atomically.
+ *
+ * If another process has replaced the file since the last `load`, `save` gives the warning `LEASTWISE_SECOND_WRITER`.
  *
  * @param path - The path of the file. Its directory must exist.
  * @param maxBytes - A longer file is refused with `ANCHOR_MALFORMED`. Default: 1024.
  */
 export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadFile {
   checkString('path', path)
+  // `save` also replaces a file that `load` refuses.
+  const readId = async (): Promise<string> => await readHead(path, maxBytes).then(contentIdOf, () => 'unreadable')
+  const replace = headWriter(path, readId)
+  /** The id of the content of the last `load`, until the next `save`. */
+  let loadedId: string | null = null
   return {
-    load: async () =>
-      await readSmallFile(path, (found) => {
-        if (!found.isFile() || found.size > maxBytes) {
-          throw new RaftLogError(
-            'ANCHOR_MALFORMED',
-            'the anchor is not a regular file of the expected size; give the right path',
-          )
-        }
-        if (hasModeBits(found, OTHERS_WRITE)) {
-          throw new RaftLogError('DIRECTORY_UNSAFE', 'the anchor can be written by other users; set its mode to 0600')
-        }
-      }),
-    save: async (bytes) => {
-      await saveHead(path, bytes, async () => await Promise.resolve(true))
+    load: async () => {
+      const bytes = await readHead(path, maxBytes)
+      loadedId = contentIdOf(bytes)
+      return bytes
+    },
+    save: async (given) => {
+      checkBytes('the content of a file', given)
+      const bytes = copyBytes(given)
+      const formerId = loadedId
+      loadedId = null
+      if (formerId !== null) {
+        if (await replace(bytes, formerId)) return
+        warnOfSecondWriter(path, 'the counter can pass the head, which stops the log with ROLLED_BACK')
+      }
+      // Each further round follows a write of another process.
+      for (let isSaved = false; !isSaved; ) isSaved = await replace(bytes, await readId())
     },
   }
 }
