@@ -1,6 +1,7 @@
 // Stores the evictions that a node knows in a file, so that it still refuses those peers after a restart.
 
-import { systemDigest, systemRandom } from '@leastwise/base/node'
+import { createSerialQueue, type SerialQueue } from '@leastwise/base'
+import { systemDigest, systemRandom, warnOfSecondWriter } from '@leastwise/base/node'
 import type { ClusterId } from '../../certificate/node-identity.ts'
 import { IdentityError } from '../../errors.ts'
 import type { EvictionView } from '../../eviction/eviction-view.ts'
@@ -22,7 +23,7 @@ export interface EvictionFile {
   readonly load: () => Promise<EvictionView | null>
   /**
    * Replaces the file atomically. The content is durable when the promise resolves. Rejects with
-   * `EVICTION_FILE_FAILED`.
+   * `EVICTION_FILE_FAILED`. If another process has stored a newer view since the last `load` or `save`, that one stays.
    */
   readonly save: (view: EvictionView) => Promise<void>
 }
@@ -69,29 +70,53 @@ export async function openEvictionFile(
       await place.close()
       throw failed(error)
     })
+  const read = async (): Promise<EvictionView | null> => {
+    const storedFile = await files.read(await place.path(), MAX_EVICTION_VIEW_BYTES).catch((error: unknown) => {
+      throw failed(error)
+    })
+    if (storedFile === null) return null
+    const user = files.user()
+    const isOpenToOthers = user !== null && (storedFile.owner !== user || (storedFile.mode & WRITABLE_BY_OTHERS) !== 0)
+    if (storedFile.bytes === null || isOpenToOthers) {
+      throw new IdentityError(
+        'EVICTION_FILE_MALFORMED',
+        'the stored evictions are too large, or not in a regular file that only this user can access; remove them, and the next list of a manager brings all of them again',
+      )
+    }
+    return decodeEvictionView(storedFile.bytes, clusterId, systemDigest)
+  }
+  /** The highest sequence number that the file can have without another process. It is null before the first call. */
+  let ownSequence: number | null = null
+  const mayReplace = async (formerSequence: number, { sequence, validUntil }: EvictionView): Promise<boolean> => {
+    // A damaged file is replaced.
+    const stored = await read().catch(() => null)
+    if (stored === null || stored.sequence <= Math.max(formerSequence, sequence)) return true
+    if (stored.validUntil >= validUntil) return false
+    // A later list with a lower number may come from a restored CA, whose new evictions must be stored.
+    warnOfSecondWriter(path, `its evictions up to the number ${stored.sequence} may be lost until the next list`)
+    return true
+  }
+  const inTurn: SerialQueue = place.guard(createSerialQueue())
   return {
-    load: place.guard(async () => {
-      const storedFile = await files.read(await place.path(), MAX_EVICTION_VIEW_BYTES).catch((error: unknown) => {
-        throw failed(error)
+    load: async () =>
+      await inTurn(async () => {
+        const view = await read()
+        ownSequence = view?.sequence ?? 0
+        return view
+      }),
+    save: async (given) => {
+      const bytes = encodeEvictionView(given, clusterId, systemDigest)
+      const view = { ...given }
+      await inTurn(async () => {
+        const formerSequence = ownSequence
+        const check = formerSequence === null ? undefined : () => mayReplace(formerSequence, view)
+        await replaceFile(files, await place.path(), bytes, random, check).catch((error: unknown) => {
+          if (formerSequence !== null) ownSequence = Math.max(formerSequence, view.sequence)
+          throw failed(error)
+        })
+        ownSequence = view.sequence
       })
-      if (storedFile === null) return null
-      const user = files.user()
-      const isOpenToOthers =
-        user !== null && (storedFile.owner !== user || (storedFile.mode & WRITABLE_BY_OTHERS) !== 0)
-      if (storedFile.bytes === null || isOpenToOthers) {
-        throw new IdentityError(
-          'EVICTION_FILE_MALFORMED',
-          'the stored evictions are too large, or not in a regular file that only this user can access; remove them, and the next list of a manager brings all of them again',
-        )
-      }
-      return decodeEvictionView(storedFile.bytes, clusterId, systemDigest)
-    }),
-    save: place.guard(async (view) => {
-      const bytes = encodeEvictionView(view, clusterId, systemDigest)
-      await replaceFile(files, await place.path(), bytes, random).catch((error: unknown) => {
-        throw failed(error)
-      })
-    }),
+    },
     close: place.close,
     [Symbol.asyncDispose]: place.close,
   }

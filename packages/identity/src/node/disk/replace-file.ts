@@ -2,7 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import { basename, dirname, join } from 'node:path'
-import { replaceAtomically } from '@leastwise/base/node'
+import { repeatWhileDisturbed, replaceAtomically, type SharedFileOutcome } from '@leastwise/base/node'
 import type { RandomSource } from '../../ports.ts'
 import { type Files, isSystemError } from './files.ts'
 
@@ -21,29 +21,27 @@ async function removeTemporaries(files: Files, path: string, kept: string | null
     if (name.startsWith(prefix) && join(directory, name) !== kept) await files.remove(join(directory, name))
 }
 
-/**
- * Replaces the content of a file atomically. A reader finds the old or the new content, also after a power failure. The
- * new content is durable when the promise resolves. After a rejection, either content may be there.
- *
- * @param isUnchanged - Tells whether the file still has the content on which `bytes` build. Before it is called, all
- *   other writers lose their temporary files, so none that has passed its own check can still rename.
- */
-export async function replaceFile(
+async function tryToReplace(
   files: Files,
   path: string,
   bytes: Uint8Array,
   random: RandomSource,
-  isUnchanged?: () => Promise<boolean>,
-): Promise<void> {
+  mayReplace?: () => Promise<boolean>,
+): Promise<SharedFileOutcome> {
   const temporary = join(dirname(path), temporaryPrefix(path) + Buffer.from(random.bytes(SUFFIX_BYTES)).toString('hex'))
+  let outcome: SharedFileOutcome = 'replaced'
   const rename = async (): Promise<void> => {
-    if (isUnchanged !== undefined) {
+    if (mayReplace !== undefined) {
       await removeTemporaries(files, path, temporary)
-      if (!(await isUnchanged())) throw new OtherWriterError('another process has replaced the file')
+      if (!(await mayReplace())) {
+        outcome = 'refused'
+        await files.remove(temporary)
+        return
+      }
     }
-    await files.rename(temporary, path).catch((cause: unknown) => {
-      const wasRemoved = isSystemError(cause, 'ENOENT')
-      throw wasRemoved ? new OtherWriterError('another process has removed the temporary file', { cause }) : cause
+    await files.rename(temporary, path).catch((error: unknown) => {
+      if (!isSystemError(error, 'ENOENT')) throw error
+      outcome = 'disturbed'
     })
   }
   // The methods of `files` may need it as their `this`.
@@ -53,11 +51,30 @@ export async function replaceFile(
     syncDirectory: (name) => files.syncDirectory(name),
     remove: (name) => files.remove(name),
   })
+  return outcome
+}
+
+/**
+ * Replaces the content of a file atomically. A reader finds the old or the new content, also after a power failure. The
+ * new content is durable when the promise resolves. After a rejection, either content may be there.
+ *
+ * @param mayReplace - Checks the present content. If it returns false, that content stays. Before each call, all other
+ *   writers lose their temporary files, so none that has passed its own check can still rename.
+ */
+export async function replaceFile(
+  files: Files,
+  path: string,
+  bytes: Uint8Array,
+  random: RandomSource,
+  mayReplace?: () => Promise<boolean>,
+): Promise<void> {
+  const outcome = await repeatWhileDisturbed(async () => await tryToReplace(files, path, bytes, random, mayReplace))
+  if (outcome === 'disturbed') throw new OtherWriterError('another process keeps removing the temporary file')
 }
 
 /**
  * Removes the temporary files that interrupted calls of {@link replaceFile} have left for `path`. Another process that
- * is replacing the file gets an {@link OtherWriterError}.
+ * is replacing the file begins its write again.
  */
 export async function removeLeftovers(files: Files, path: string): Promise<void> {
   await removeTemporaries(files, path, null)

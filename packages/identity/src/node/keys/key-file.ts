@@ -4,6 +4,7 @@
 // Each save encrypts the private key with a new random file key. A wrapper encrypts that file key in turn, for example
 // with an unlock key. A file is locked unless its wrapper is `clearWrapper`, and "sealed" means still encrypted.
 
+import { hash } from 'node:crypto'
 import { dirname } from 'node:path'
 import {
   copyWithKeys,
@@ -14,7 +15,7 @@ import {
   readField,
   type SerialQueue,
 } from '@leastwise/base'
-import { systemRandom } from '@leastwise/base/node'
+import { systemRandom, warnOfSecondWriter } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { KeyWrapper, RandomSource } from '../../ports.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
@@ -52,7 +53,9 @@ export interface KeyFile {
   readonly load: (wrapper: KeyWrapper) => Promise<KeyFileContent | null>
   /**
    * Replaces the whole content, which is durable when the promise resolves. Rejects with `KEY_FILE_KEY_MISMATCH` if the
-   * chain is for another key. After `KEY_FILE_WRITE_FAILED`, the file has either the old or the new content.
+   * chain is for another key. After `KEY_FILE_WRITE_FAILED`, the file has either the old or the new content. If
+   * another process has replaced the file since the last `load` or write, it gives the warning
+   * `LEASTWISE_SECOND_WRITER`.
    */
   readonly save: (content: KeyFileContent, wrapper: KeyWrapper) => Promise<void>
   /**
@@ -140,7 +143,9 @@ const writeFailed = (cause: unknown): IdentityError =>
 const readFailed = (cause: unknown): IdentityError =>
   new IdentityError('KEY_FILE_READ_FAILED', `cannot read the key file: ${reasonOf(cause)}`, { cause })
 
-async function readSealed(files: Files, path: string): Promise<SealedKeyFile | null> {
+const digestOf = (bytes: Uint8Array): string => hash('sha256', bytes)
+
+async function readSealed(files: Files, path: string): Promise<(SealedKeyFile & { readonly digest: string }) | null> {
   const storedFile = await files.read(path, MAX_KEY_FILE_BYTES).catch((error: unknown) => {
     throw isSystemError(error, 'ELOOP') ? unsafe('it is a symbolic link; put the file itself there') : readFailed(error)
   })
@@ -153,7 +158,7 @@ async function readSealed(files: Files, path: string): Promise<SealedKeyFile | n
     )
   }
   try {
-    return decodeKeyFile(storedFile.bytes)
+    return { ...decodeKeyFile(storedFile.bytes), digest: digestOf(storedFile.bytes) }
   } catch (error) {
     // If a tool has converted the file, such as its line ends, the message says so.
     const problem = errorCodeOf(error) === 'KEY_FILE_MALFORMED' ? describeConversion(storedFile.bytes) : null
@@ -161,10 +166,9 @@ async function readSealed(files: Files, path: string): Promise<SealedKeyFile | n
   }
 }
 
-/** Each save draws a new file key, which so identifies it. */
-async function holdsSameSave(files: Files, path: string, former: SealedKeyFile): Promise<boolean> {
+async function isChanged(files: Files, path: string, knownDigests: readonly string[]): Promise<boolean> {
   const present = await readSealed(files, path)
-  return present === null || equalBytes(present.wrappedFileKey, former.wrappedFileKey)
+  return present !== null && !knownDigests.includes(present.digest)
 }
 
 async function decrypt(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileContent> {
@@ -258,15 +262,28 @@ export async function openKeyFile(
     throw error
   }
 
+  /** The digests of the last `load` or write, and of each failed write since. It is null before the first of them. */
+  let knownDigests: readonly string[] | null = null
   const load = async (wrapper: KeyWrapper): Promise<KeyFileContent | null> => {
     const file = await readSealed(files, await place.path())
+    knownDigests = file === null ? [] : [file.digest]
     return file === null ? null : await decrypt(file, wrapper)
+  }
+  const warnIfChanged = async (heldPath: string, digests: readonly string[]): Promise<boolean> => {
+    // A damaged file is replaced without a warning.
+    if (await isChanged(files, heldPath, digests).catch(() => false))
+      warnOfSecondWriter(path, 'the key and the certificate that it has saved are lost')
+    return true
+  }
+  const refuseIfChanged = async (heldPath: string, digests: readonly string[]): Promise<boolean> => {
+    if (await isChanged(files, heldPath, digests)) throw new OtherWriterError('another process has replaced the file')
+    return true
   }
   const save = async (
     content: KeyFileContent,
     wrapper: KeyWrapper,
     isNewLock = false,
-    former?: SealedKeyFile,
+    check = warnIfChanged,
   ): Promise<void> => {
     checkKeyPair(content)
     const bytes = await encrypt(content, wrapper, random)
@@ -278,10 +295,13 @@ export async function openKeyFile(
       trialContent.privateKey.fill(0)
     }
     const heldPath = await place.path()
-    const isUnchanged = former === undefined ? undefined : () => holdsSameSave(files, heldPath, former)
-    await replaceFile(files, heldPath, bytes, random, isUnchanged).catch((error: unknown) => {
+    const formerDigests = knownDigests
+    const mayReplace = formerDigests === null ? undefined : () => check(heldPath, formerDigests)
+    await replaceFile(files, heldPath, bytes, random, mayReplace).catch((error: unknown) => {
+      if (formerDigests !== null) knownDigests = [...formerDigests, digestOf(bytes)]
       throw writeFailed(error)
     })
+    knownDigests = [digestOf(bytes)]
   }
   const inTurn: SerialQueue = place.guard(createSerialQueue())
   return {
@@ -298,9 +318,9 @@ export async function openKeyFile(
     },
     update: async (change, wrapper, next = wrapper) => {
       await inTurn(async () => {
-        const former = await readSealed(files, await place.path())
-        if (former === null) throw new IdentityError('KEY_FILE_MISSING', 'there is no key file yet; save one first')
-        await save(await change(await decrypt(former, wrapper)), next, next !== wrapper, former)
+        const content = await load(wrapper)
+        if (content === null) throw new IdentityError('KEY_FILE_MISSING', 'there is no key file yet; save one first')
+        await save(await change(content), next, next !== wrapper, refuseIfChanged)
       })
     },
     close: place.close,
