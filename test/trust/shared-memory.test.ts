@@ -68,6 +68,21 @@ describe('processes that share the file of what a node has seen', () => {
     if (missingRole === 'snapshot') await expect(restarted.refresh()).rejects.toThrowCode('METADATA_ROLLED_BACK')
   })
 
+  it('do not write what another one has stored, so that many can refresh at once', async () => {
+    const [directory, file] = [tempDir(), join(tempDir(), 'seen')]
+    const published = join(directory, 'public')
+    await createPublisher({ directory, wrapper: clearWrapper })
+    const now = Date.now()
+    const parts = () => ({ ...systemTrust({ file, source: directorySource(published) }), now: () => now })
+    const first = await createTrust(readFileSync(join(published, 'root.json')), parts())
+    const second = await openTrust(parts())
+    await first.refresh()
+    const writeOf = (): string => `${fs.statSync(file).ino} ${fs.statSync(file, { bigint: true }).mtimeNs}`
+    const firstWrite = writeOf()
+    await second.refresh()
+    expect(writeOf()).toBe(firstWrite)
+  })
+
   it('name each other if one disturbs each attempt to write', async () => {
     const { memory } = systemTrust({ file: join(tempDir(), 'seen') })
     const gone = Object.assign(new Error('the temporary file is gone'), { code: 'ENOENT' })
@@ -97,25 +112,35 @@ function stateWith([root, onlineKey, timestamp, snapshot, inForce]: State): Uint
   })
 }
 
-it.each<[string, State, State]>([
-  ['the same versions', [2, 'a', 5, 5, 5], [2, 'a', 5, 5, 5]],
+it.each<[string, State, State | null]>([
+  ['the same versions', [2, 'a', 5, 5, 5], null],
   ['newer versions', [2, 'a', 6, 6, 6], [2, 'a', 6, 6, 6]],
-  ['an older timestamp', [2, 'a', 4, 5, 5], [2, 'a', 5, 5, 5]],
+  ['an older timestamp', [2, 'a', 4, 5, 5], null],
   ['an older snapshot', [2, 'a', 6, 4, 5], [2, 'a', 6, 5, 5]],
   ['older files, after a refresh that has failed halfway', [2, 'a', 6, 6, 4], [2, 'a', 6, 6, 5]],
   ['a newer root with the same keys', [3, 'a', 1, 1, 1], [3, 'a', 5, 5, 5]],
   ['an older root with the same keys', [1, 'a', 9, 9, 9], [2, 'a', 9, 9, 9]],
   ['a newer root with other keys, whose versions begin again', [3, 'b', 1, 1, 1], [3, 'b', 1, 1, 1]],
   ['a root after the next one, which may have had other keys', [4, 'a', 1, 1, 1], [4, 'a', 1, 1, 1]],
-  ['an older root, whose lost keys have raised the versions', [1, 'b', 9, 9, 9], [2, 'a', 5, 5, 5]],
+  ['an older root, whose lost keys have raised the versions', [1, 'b', 9, 9, 9], null],
   ['the root of another repository', [2, 'b', 1, 1, 1], [2, 'b', 1, 1, 1]],
 ])('what is stored after a state with %s', (_, next, merged) => {
-  expect(mergeSeen(stateWith([2, 'a', 5, 5, 5]), stateWith(next))).toEqual(stateWith(merged))
+  expect(mergeSeen(stateWith([2, 'a', 5, 5, 5]), stateWith(next))).toEqual(merged && stateWith(merged))
 })
 
 it('the files from before the versions began again give way to the new ones', () => {
   const next = stateWith([3, 'b', 1, 1, 1])
   expect(mergeSeen(stateWith([3, 'b', 1, 1, 9]), next)).toEqual(next)
+})
+
+it('a later refresh of the same metadata is stored, so that a clock that is set back is noticed', () => {
+  const stored = stateWith([2, 'a', 5, 5, 5])
+  const [soon, later] = [1000, 60_000].map((time) => encodeSeen({ ...decodeSeen(stored), time }))
+  expect([mergeSeen(stored, soon!), mergeSeen(stored, later!)]).toEqual([null, later])
+})
+
+it('the empty mark of a work check is not written twice', () => {
+  expect(mergeSeen(new Uint8Array(), new Uint8Array())).toBe(null)
 })
 
 it('a damaged state is replaced', () => {

@@ -1,6 +1,11 @@
 import { hash } from 'node:crypto'
-import { equalBytes } from '@leastwise/base'
-import { replaceSharedFile, type SharedFileOutcome } from '@leastwise/base/node'
+import { dirname } from 'node:path'
+import {
+  repeatWhileDisturbed,
+  type SharedFileOutcome,
+  syncDirectory,
+  tryToReplaceSharedFile,
+} from '@leastwise/base/node'
 import { TrustError } from '../errors.ts'
 import { formatCause } from '../failure-cause.ts'
 import type { TrustMemory } from '../ports.ts'
@@ -10,7 +15,7 @@ import { readBounded } from './bounded-read.ts'
 /** This is too little if each file of a repository has its largest size. But a real repository has a few megabytes. */
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024
 
-const digestOf = (bytes: Uint8Array): string => hash('sha256', bytes)
+const digestOf = (bytes: Uint8Array | null): string => (bytes === null ? '' : hash('sha256', bytes))
 
 const failed = (cause: unknown): TrustError =>
   new TrustError('STATE_FAILED', `the file of what was seen cannot be read or written${formatCause(cause)}`, { cause })
@@ -27,19 +32,21 @@ const failed = (cause: unknown): TrustError =>
 export const fileMemory = (path: string): TrustMemory => {
   /** The digest of the bytes of the last `load` or `save`. Before the first `load`, it replaces any. */
   let knownDigest: string | null = null
-  const withStoredMetadata = async (bytes: Uint8Array): Promise<Uint8Array> => {
-    if (knownDigest === null) return bytes
+  const tryToStore = async (bytes: Uint8Array): Promise<SharedFileOutcome> => {
+    if (knownDigest === null) return await tryToReplaceSharedFile(path, bytes, async () => await Promise.resolve(true))
     const stored = await readBounded(path, MAX_MEMORY_BYTES)
-    return stored === null || digestOf(stored) === knownDigest ? bytes : mergeSeen(stored, bytes)
-  }
-  const store = async (bytes: Uint8Array): Promise<SharedFileOutcome> => {
-    // Each further round follows a write of newer metadata by another process.
-    for (;;) {
-      const merged = await withStoredMetadata(bytes)
-      const isStillNewest = async (): Promise<boolean> => equalBytes(await withStoredMetadata(bytes), merged)
-      const outcome = await replaceSharedFile(path, merged, isStillNewest)
-      if (outcome !== 'refused') return outcome
+    const storedDigest = digestOf(stored)
+    const merged = stored === null || storedDigest === knownDigest ? bytes : mergeSeen(stored, bytes)
+    if (merged === null) {
+      // Many processes learn the same at once, and their writes would disturb each other. The one that has stored it
+      // may not have flushed the directory yet.
+      await syncDirectory(dirname(path))
+      return 'replaced'
     }
+    const isUnchanged = async () => digestOf(await readBounded(path, MAX_MEMORY_BYTES)) === storedDigest
+    const outcome = await tryToReplaceSharedFile(path, merged, isUnchanged)
+    // The next attempt merges with the new content.
+    return outcome === 'refused' ? 'disturbed' : outcome
   }
   return {
     load: async () => {
@@ -47,11 +54,11 @@ export const fileMemory = (path: string): TrustMemory => {
         throw failed(error)
       })
       if (bytes !== null && bytes.length > MAX_MEMORY_BYTES) throw failed(new RangeError('the file is too large'))
-      knownDigest = bytes === null ? '' : digestOf(bytes)
+      knownDigest = digestOf(bytes)
       return bytes
     },
     save: async (bytes) => {
-      const outcome = await store(bytes).catch((error: unknown) => {
+      const outcome = await repeatWhileDisturbed(() => tryToStore(bytes)).catch((error: unknown) => {
         throw failed(error)
       })
       if (outcome === 'disturbed')

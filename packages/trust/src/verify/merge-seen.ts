@@ -3,10 +3,14 @@
 // Neither state need be newer as a whole. A refresh that has failed halfway has a new root or higher versions, and
 // still has the files of the refresh before it.
 
+import { equalBytes } from '@leastwise/base'
 import { countIn, namesIn, objectIn, textIn } from '../json/fields.ts'
 import type { JsonObject } from '../json/json.ts'
 import { readObject } from '../json/read-json.ts'
 import { decodeSeen, encodeSeen, type Seen } from './seen.ts'
+
+/** Refreshes that are this close in time count as the same one. */
+const SAME_REFRESH_MS = 10_000
 
 const signedPartOf = (file: Uint8Array): JsonObject => objectIn(readObject(file).members, 'signed')
 const versionOf = (file: Uint8Array): number => countIn(signedPartOf(file), 'version', 0)
@@ -36,16 +40,24 @@ function continuesVersions(olderRoot: Uint8Array, newerRoot: Uint8Array): boolea
 function merge(stored: Seen, next: Seen): Seen {
   const [older, newer] = versionOf(stored.root) > versionOf(next.root) ? [next, stored] : [stored, next]
   if (!continuesVersions(older.root, newer.root)) return newer
-  const versions = new Map(next.versions)
-  for (const [role, version] of stored.versions) versions.set(role, Math.max(version, versions.get(role) ?? 0))
+  const versions = new Map(stored.versions)
+  for (const [role, version] of next.versions) versions.set(role, Math.max(version, versions.get(role) ?? 0))
   const { time, files } = timestampInForce(stored) > timestampInForce(next) ? stored : next
   return { root: newer.root, versions, time, files }
 }
 
-/** Returns a state with the newest root, versions and files of both. It is `next` if either cannot be read. */
-export function mergeSeen(stored: Uint8Array, next: Uint8Array): Uint8Array {
+/**
+ * Returns a state with the newest root, versions and files of both. It is `next` if either cannot be read, and null if
+ * `stored` has all that already.
+ */
+export function mergeSeen(stored: Uint8Array, next: Uint8Array): Uint8Array | null {
+  if (equalBytes(stored, next)) return null
   try {
-    return encodeSeen(merge(decodeSeen(stored), decodeSeen(next)))
+    const storedSeen = decodeSeen(stored)
+    const merged = merge(storedSeen, decodeSeen(next))
+    const isSameTime = Math.abs(merged.time - storedSeen.time) <= SAME_REFRESH_MS
+    if (isSameTime && equalBytes(encodeSeen({ ...merged, time: storedSeen.time }), stored)) return null
+    return encodeSeen(merged)
   } catch {
     return next
   }

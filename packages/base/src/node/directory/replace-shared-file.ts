@@ -52,11 +52,12 @@ async function removeOtherTemporaries(path: string, ownTemporary: string, steps:
   }
 }
 
-async function tryToReplace(
+/** Makes one attempt of {@link replaceSharedFile}. */
+export async function tryToReplaceSharedFile(
   path: string,
   bytes: Uint8Array,
   mayReplace: () => Promise<boolean>,
-  steps: SharedFileSteps,
+  steps: SharedFileSteps = systemSharedFileSteps(),
 ): Promise<SharedFileOutcome> {
   const temporary = `${path}.tmp.${randomBytes(8).toString('hex')}`
   let outcome: SharedFileOutcome = 'replaced'
@@ -103,5 +104,8 @@ export async function replaceSharedFile(
   mayReplace: () => Promise<boolean>,
   steps: SharedFileSteps = systemSharedFileSteps(),
 ): Promise<SharedFileOutcome> {
-  return await repeatWhileDisturbed(async () => await tryToReplace(path, bytes, mayReplace, steps), steps.pause)
+  return await repeatWhileDisturbed(
+    async () => await tryToReplaceSharedFile(path, bytes, mayReplace, steps),
+    steps.pause,
+  )
 }
