@@ -113,7 +113,7 @@ describe('a save of evictions', () => {
     const [path, warnings] = [join(tempDir(), 'evictions'), collectWarnings(SECOND_WRITER)]
     const [lagging, other] = [await start(path), await start(path)]
     await other.save(viewAt(5))
-    for (const sequence of [3, 4]) await lagging.save(viewAt(sequence))
+    for (const view of [viewAt(3), viewAt(4, 5)]) await lagging.save(view)
     expect(await other.load()).toEqual(viewAt(5))
     await lagging.save(viewAt(6))
     expect([await other.load(), warnings()]).toEqual([viewAt(6), []])
