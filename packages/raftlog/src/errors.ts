@@ -151,8 +151,8 @@ export const RAFT_LOG_ERROR_CODES = [
   'UNLOCK_KEY_MALFORMED',
   // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
-  // A call of the host's `store` has failed, or has a wrong result. The change may have been stored. Remedy: Read
-  // `cause`, and try again. In a journal, call `sync` first.
+  // A call of the application's `store` has failed, or has a wrong result. The change may have been stored. Remedy:
+  // Read `cause`, and try again. In a journal, call `sync` first.
   // For an envelope, `keys.load` must return exactly the bytes of `keys.save`. If another envelope has saved first, open
   // this one again.
   'STORE_FAILED',

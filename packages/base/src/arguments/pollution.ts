@@ -1,4 +1,5 @@
-// A bug in a host's merge of JSON can add fields to `Object.prototype`. Each object that lacks them then inherits them.
+// A bug in an application's merge of JSON can add fields to `Object.prototype`. Each object that lacks them then
+// inherits them.
 
 /** Throws a `TypeError` if each object inherits this field. */
 export function checkNotPolluted(name: string): void {

@@ -1,4 +1,4 @@
-// A host's database may return the fields of an event with other types than it was given.
+// An application's database may return the fields of an event with other types than it was given.
 
 import { tagOf } from '../realms.ts'
 import { parseStoredTime } from './stored-time.ts'

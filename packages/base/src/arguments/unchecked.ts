@@ -1,4 +1,4 @@
-// A host can believe in a check that does not happen. A correct program may look the same, so these only warn.
+// An application can believe in a check that does not happen. A correct program may look the same, so these only warn.
 
 import { isError, isThenable } from '../realms.ts'
 import { isYes } from './argument-checks.ts'
@@ -21,7 +21,7 @@ export function warnUnchecked(message: string): void {
   try {
     runtime.process.emitWarning(message, { code: CODE })
   } catch {
-    // A browser has no `process`, and Node throws if the host has frozen `Error.prototype`.
+    // A browser has no `process`, and Node throws if the application has frozen `Error.prototype`.
     runtime.console.warn(`${CODE}: ${message}`)
   }
 }
@@ -58,7 +58,10 @@ export function warnOfExtraArgument(call: string, argument: unknown, remedy: str
   else if (argument !== undefined) warnOfIgnored(call, argument, PEER_CHECKS, remedy)
 }
 
-/** Reads the answer of a host's check of a signature. A KMS answers with an object, also for an invalid signature. */
+/**
+ * Reads the answer of an application's check of a signature. A KMS answers with an object, also for an invalid
+ * signature.
+ */
 export function isVerified(answer: unknown, name = 'the verifier'): boolean {
   const verified = isYes(name, answer)
   if (verified && typeof answer === 'object')
@@ -77,7 +80,7 @@ export function checkAuthorizerResult(result: unknown): void {
     )
 }
 
-/** Calls a host's authorizer, and throws its refusal. */
+/** Calls an application's authorizer, and throws its refusal. */
 export function runAuthorizer<Peer>(authorize: (peer: Peer) => unknown, peer: Peer): void {
   checkAuthorizerResult(authorize(peer))
 }

@@ -2,7 +2,7 @@
 type InKeptContext = <Result>(run: () => Promise<Result>) => Promise<Result>
 
 /**
- * Keeps the present async context for later calls of the host's code. An ORM may find an open transaction in the
+ * Keeps the present async context for later calls of the application's code. An ORM may find an open transaction in the
  * context of a caller, and would put our query into it.
  *
  * Each function runs in the continuation of a promise from the kept context. `AsyncLocalStorage.snapshot` would not do:
@@ -30,8 +30,8 @@ export function keepAsyncContext(): InKeptContext {
 const LOADING_CONTEXT = Symbol.for('leastwise.loading-context')
 
 /**
- * Returns the async context in which the host has first imported Leastwise, which belongs to no request. An entry point
- * calls this while it loads, because code that is loaded on demand has the context of its first caller.
+ * Returns the async context in which the application has first imported Leastwise, which belongs to no request. An
+ * entry point calls this while it loads, because code that is loaded on demand has the context of its first caller.
  */
 export function keepLoadingContext(): InKeptContext {
   const shared = globalThis as { [LOADING_CONTEXT]?: InKeptContext }

@@ -1,5 +1,5 @@
-// A host may change its objects as soon as a call has returned its promise. So a call copies what it reads later, and
-// what it returns of its own state. Nothing is frozen, and nothing is refused: the call checks the copy.
+// An application may change its objects as soon as a call has returned its promise. So a call copies what it reads
+// later, and what it returns of its own state. Nothing is frozen, and nothing is refused: the call checks the copy.
 
 import { isBytes, plainClassOf, tagOf } from '../realms.ts'
 
@@ -161,7 +161,8 @@ export const copyData = <Value>(value: Value): Value => copyAll(value)
 export const copyArgument = <Value>(value: Value, shared: readonly PropertyKey[] = []): Value => copyAll(value, shared)
 
 /**
- * Like {@link copyArgument}, for an argument with keys. `wipe` overwrites all copied bytes, and none of the host's.
+ * Like {@link copyArgument}, for an argument with keys. `wipe` overwrites all copied bytes, and none of the
+ * application's.
  *
  * @param copies - Gets the copy of each object.
  */

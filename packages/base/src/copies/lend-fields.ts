@@ -3,10 +3,10 @@ type Fields = Readonly<Record<string, unknown>>
 const lent = /* @__PURE__ */ new WeakMap<object, unknown>()
 
 /**
- * Returns the host's copy of a flat record. It is the same object each time, because programs compare it, use it as a
- * key, and add fields of their own. Once the host has changed one of our fields, there is a new copy.
+ * Returns the application's copy of a flat record. It is the same object each time, because programs compare it, use it
+ * as a key, and add fields of their own. Once the application has changed one of our fields, there is a new copy.
  *
- * @param last - A copy that the host already has.
+ * @param last - A copy that the application already has.
  */
 export function lendFields<Value extends object | null>(
   own: Value,

@@ -32,8 +32,8 @@ export function recognizeCopiesOf(errorClass: { readonly prototype: Error }, nam
 }
 
 /**
- * Whether a host's call of its server has failed because the calling node is evicted. The server's code may be the
- * `code` of the error, its whole message, or the `details` of gRPC.
+ * Whether an application's call of its server has failed because the calling node is evicted. The server's code may be
+ * the `code` of the error, its whole message, or the `details` of gRPC.
  */
 export function saysEvicted(error: unknown): boolean {
   const { name, code, message, details } = Object(error) as Readonly<Record<string, unknown>>

@@ -48,7 +48,10 @@ function wordsOf(error: unknown): string {
   return text === '' ? code : `${text}, ${code}`
 }
 
-/** Says in one line why a call of the host's store has failed: with the host's own words, and those of the last cause. */
+/**
+ * Says in one line why a call of the application's store has failed: with the application's own words, and those of the
+ * last cause.
+ */
 export function reasonOfStoreFailure(error: unknown): string {
   const said = chainOf(error).map(wordsOf)
   const first = said[0] ?? ''

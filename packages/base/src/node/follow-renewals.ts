@@ -1,5 +1,5 @@
-// We copy the options of a call, so that a host cannot change them by mistake. But a host may renew a certificate or a
-// login inside its own object. This file lets our copy follow such a renewal.
+// We copy the options of a call, so that an application cannot change them by mistake. But an application may renew a
+// certificate or a login inside its own object. This file lets our copy follow such a renewal.
 
 import { X509Certificate } from 'node:crypto'
 import { copySettings } from '../copies/copy-argument.ts'
@@ -15,11 +15,13 @@ function holderOf({ certificateChain, host, username }: Fields): string {
   }
 }
 
-/** Returns a copy whose getters copy again when the host has put a new text for the same holder into its object. */
+/**
+ * Returns a copy whose getters copy again when the application has put a new text for the same holder into its object.
+ */
 function followingCopyOf(hostValue: unknown): unknown {
   if (Array.isArray(hostValue)) return hostValue.map(followingCopyOf)
   const hostObject = hostValue as Fields
-  // A member `managers`, as in the options of `HotTls`, is shared with the host's object, and is not copied.
+  // A member `managers`, as in the options of `HotTls`, is shared with the application's object, and is not copied.
   let lastCopy = copySettings(hostObject, ['managers'])
   // A value that is not plain data is never copied.
   if (lastCopy === hostObject) return hostValue
@@ -38,14 +40,14 @@ function followingCopyOf(hostValue: unknown): unknown {
 }
 
 /**
- * Lets the credential in a copy of options follow a host that renews it in place. It does not follow a wiped key, or an
- * object that is filled in for another holder.
+ * Lets the credential in a copy of options follow an application that renews it in place. It does not follow a wiped
+ * key, or an object that is filled in for another holder.
  *
  * @param copy - Our copy of `hostOptions`. It is changed in place, and returned.
  * @param name - The option that holds the credential, such as `client`.
  */
 export function followRenewals<Options>(copy: Options, hostOptions: Options, name: string): Options {
-  // A getter of the host has no `value` here, and is left as it is.
+  // A getter of the application has no `value` here, and is left as it is.
   const field = Object.getOwnPropertyDescriptor(Object(hostOptions), name)
   if (copy !== hostOptions && typeof field?.value === 'object')
     Reflect.set(copy as object, name, followingCopyOf(field.value))

@@ -1,4 +1,4 @@
-// Pauses that also end under the fake timers of a host's tests.
+// Pauses that also end under the fake timers of an application's tests.
 import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
 import { MessageChannel } from 'node:worker_threads'

@@ -1,5 +1,5 @@
 // Estimates how far a node's clock is from its issuer's, from the dates of a new certificate. A wrong clock makes
-// valid certificates look expired or not yet valid, so the host should learn of it. The estimate never moves a
+// valid certificates look expired or not yet valid, so the application should learn of it. The estimate never moves a
 // renewal.
 
 import type { Validity } from '../certificate/validity.ts'

@@ -26,7 +26,8 @@ const UNSUPPORTED_SIGNATURE =
  * Reads a certificate request with an RSA key, and verifies its signature. The key and the signature algorithm must be
  * among those that a peer accepts in a certificate.
  *
- * @param provider - A Web Crypto provider. The library's default is not used, because the host may have replaced it.
+ * @param provider - A Web Crypto provider. The library's default is not used, because the application may have replaced
+ *   it.
  * @throws {@link IdentityError} `CSR_MALFORMED`, `CSR_KEY_UNSUPPORTED`, `CSR_SIGNATURE_INVALID`.
  */
 export async function readRsaRequest(

@@ -55,8 +55,8 @@ export function checkSnapshot(snapshot: Snapshot, minIndex: bigint, lastIndex: b
 }
 
 /**
- * Gives a snapshot the term of its entry, where that is known. A host may pass the log's last term instead. Raft would
- * then take a committed entry for a conflicting one.
+ * Gives a snapshot the term of its entry, where that is known. An application may pass the log's last term instead.
+ * Raft would then take a committed entry for a conflicting one.
  */
 export const withTrueTerm = ({ index, term, data }: Snapshot, termOfEntry: bigint | null | undefined): Snapshot => ({
   index,

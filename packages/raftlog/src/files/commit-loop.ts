@@ -87,7 +87,8 @@ const NO_OPTIONS = {} as const
 
 /**
  * Returns a function that starts `run` in the present async context, once at a time. A frame has the entries of many
- * callers, so the host's anchor and files get the context of the opening. `keepAsyncContext` would slow an append.
+ * callers, so the application's anchor and files get the context of the opening. `keepAsyncContext` would slow an
+ * append.
  */
 function inThisContext(run: () => Promise<void>): () => Promise<void> {
   let start = (): void => undefined

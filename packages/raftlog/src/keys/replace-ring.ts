@@ -1,5 +1,5 @@
-// Replaces the key ring in the host's key store. The log then deletes all files under the former key. So the new ring
-// counts only once the store has returned it unchanged.
+// Replaces the key ring in the application's key store. The log then deletes all files under the former key. So the new
+// ring counts only once the store has returned it unchanged.
 
 import { equalBytes } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'

@@ -1,5 +1,5 @@
-// A log writes later than it is called, and the host may change its objects meanwhile. So the log works on copies,
-// and stores what it has checked. It wipes its copies of keys and snapshots after their use.
+// A log writes later than it is called, and the application may change its objects meanwhile. So the log works on
+// copies, and stores what it has checked. It wipes its copies of keys and snapshots after their use.
 
 import { copyBytes, isBytes, isHandedOver } from '@leastwise/base'
 import type { Snapshot } from '../entry.ts'

@@ -103,7 +103,10 @@ export const reachOf = (reach: Reach): Reach => {
   }
 }
 
-/** A host's database may return a list as text or as a `Buffer`, in which `includes` would find a part of a name. */
+/**
+ * An application's database may return a list as text or as a `Buffer`, in which `includes` would find a part of a
+ * name.
+ */
 function readStoredNames(names: Reach['zones'] | string | Uint8Array): Reach['zones'] {
   const isText = typeof names === 'string' || isBytes(names)
   if (!isText) return names

@@ -4,6 +4,6 @@ import { tagOf } from '@leastwise/base'
 export function unshared<Value>(value: Value): Value {
   if (Object.isFrozen(value)) return value
   if (Array.isArray(value)) return [...(value as unknown[])] as Value
-  // A host's database may have returned another type.
+  // An application's database may have returned another type.
   return tagOf(value) === 'Object' ? { ...value } : value
 }

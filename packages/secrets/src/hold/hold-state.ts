@@ -30,7 +30,9 @@ export const valueIdsOf = ({ id, secretIds }: AssignedTask): readonly string[] =
 export interface HoldState<Task extends AssignedTask> {
   readonly values: Map<string, HeldValue>
   readonly tasks: ReadonlyMap<string, Task>
-  /** The ids that each task had when it arrived. Only they grant a secret, because the host can change its task. */
+  /**
+   * The ids that each task had when it arrived. Only they grant a secret, because the application can change its task.
+   */
   readonly grants: ReadonlyMap<string, AssignedTask>
   /** The fields of each task when it was added. The caller may have changed the object since. */
   readonly fingerprints: ReadonlyMap<string, string | null>

@@ -88,7 +88,7 @@ function findTouchedTasks({ tasks, endedTasks }: State, { type, changes }: AnySe
   return touchedTasks
 }
 
-/** The host's `allocate` may throw. The copies that exist by then are wiped. */
+/** The application's `allocate` may throw. The copies that exist by then are wiped. */
 function copyNewValues(state: State, { changes }: AnySet, secretOf: PreparedSet['secretOf']): PreparedSet['copies'] {
   const copies = new Map<number, HeldValue>()
   try {

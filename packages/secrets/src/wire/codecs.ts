@@ -91,7 +91,7 @@ function convertValues(event: Fields, convert: (value: unknown) => unknown): Fie
 export const encodeCatalogueEvent = (event: SecretCatalogueEvent): Uint8Array<ArrayBuffer> =>
   encodeJson('an event', convertValues({ ...event }, encodeValue))
 
-/** Returns the text of {@link encodeCatalogueEvent} faster, for an event that holds no object of the host. */
+/** Returns the text of {@link encodeCatalogueEvent} faster, for an event that holds no object of the application. */
 export const textOfOwnEvent = (event: SecretCatalogueEvent): string =>
   JSON.stringify(convertValues({ ...event }, encodeValue))
 
@@ -160,7 +160,7 @@ const withEncodedValues = (set: AssignmentSet<AssignedTask>): unknown => ({
   changes: set.changes.map((change) => convertChange(change, (value) => value.expose(encodeUnpaddedBase64))),
 })
 
-/** Returns the text of {@link encodeAssignmentSet} faster, for a set that holds no object of the host. */
+/** Returns the text of {@link encodeAssignmentSet} faster, for a set that holds no object of the application. */
 export const textOfOwnSet = (set: AssignmentSet<AssignedTask>): string => JSON.stringify(withEncodedValues(set))
 
 /**

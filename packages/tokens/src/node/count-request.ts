@@ -6,8 +6,9 @@
 // - A join is recorded by its text. So is a request whose key cannot be read.
 // - A renewal is recorded by its key.
 //
-// Renewals arrive here if a host has one route for joins and renewals, and passes both to `redeem`. An expired machine
-// writes many different requests for one key. By that key, they cost one use together with the machine's later join.
+// Renewals arrive here if an application has one route for joins and renewals, and passes both to `redeem`. An expired
+// machine writes many different requests for one key. By that key, they cost one use together with the machine's later
+// join.
 import { createHash } from 'node:crypto'
 import { decodeText, formatHex, RENEWAL_ID_PREFIX, RETURN_CLAIM } from '@leastwise/base'
 import { systemDigest, systemRandom } from '@leastwise/base/node'
@@ -50,7 +51,7 @@ export function countRequest(csr: string | Uint8Array | undefined): CountedReque
 }
 
 /**
- * Marks the id in the grant for a renewal that the host has passed to `redeem`.
+ * Marks the id in the grant for a renewal that the application has passed to `redeem`.
  *
  * `redeem` draws a new node id, but the renewing machine has an id already, and would not use a certificate for another
  * one. So the start of the new id is overwritten with a prefix that `ca.sign` refuses. The prefix is no access control,

@@ -16,7 +16,7 @@ const copying =
 
 /**
  * Lets each asynchronous call of a publisher copy its arguments at once. A call reads them only in its turn, and the
- * host may have changed them by then.
+ * application may have changed them by then.
  */
 export const withCopiedArguments = <Calls extends { readonly beforePublishing?: unknown }>(
   publisher: Calls,

@@ -76,7 +76,7 @@ async function createRepository(options: PublisherOptions): Promise<Publisher & 
  *   gets this error.
  */
 export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
-  // The host cannot change the copied settings later, except that it may renew its `credentials` in place.
+  // The application cannot change the copied settings later, except that it may renew its `credentials` in place.
   const copied = followRenewals(copySettings(options), options, 'credentials')
   const { directory } = copied
   checkPublisherOptions(copied)

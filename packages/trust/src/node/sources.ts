@@ -61,7 +61,8 @@ export function httpSourceThrough(
   base: string | URL,
   { signal, credentials }: HttpSourceOptions,
 ): MetadataSource {
-  // `followRenewals` gives a copy of the credentials, which follows the host's object if the host renews it in place.
+  // `followRenewals` gives a copy of the credentials, which follows the application's object if the application renews
+  // it in place.
   const server = splitCredentials(base, followRenewals({ credentials }, { credentials }, 'credentials').credentials)
   const fetch = fetchAs(server.url, server.credentials, send)
   return {

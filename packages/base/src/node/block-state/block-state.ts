@@ -1,5 +1,6 @@
-// A block is a part that a host opens on its own, such as the CA, the join tokens or the secrets. Its state is a list
-// of encrypted events: in a file for one process, or in a store (the host's database) that several processes may share.
+// A block is a part that an application opens on its own, such as the CA, the join tokens or the secrets. Its state is
+// a list of encrypted events: in a file for one process, or in a store (the application's database) that several
+// processes may share.
 
 import type { Block } from '../block/open-block.ts'
 import { openStateFile } from './state-file.ts'

@@ -1,5 +1,5 @@
-// The boundary to the host's store. Each call gets a time limit and a check of its result, so a faulty database gives
-// `STORE_FAILED`, and never a hang. No error quotes a record that holds an unprotected key.
+// The boundary to the application's store. Each call gets a time limit and a check of its result, so a faulty database
+// gives `STORE_FAILED`, and never a hang. No error quotes a record that holds an unprotected key.
 
 import type { SerialQueue } from '../../async/serial-queue.ts'
 import { reasonOfStoreFailure, withoutQuery } from '../../errors/failure-reason.ts'
@@ -91,8 +91,8 @@ function createTimeLimit(Refusal: Block['Refusal']) {
 
 export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): StoreCalls {
   // `withVerifiedTrim` reads a new snapshot back before the older records are deleted. That check also runs if the
-  // host's store has no `trim`, and so deletes nothing. After `lock` has set a new unlock key, the host discards the
-  // former key, and the older records are then as good as deleted.
+  // application's store has no `trim`, and so deletes nothing. After `lock` has set a new unlock key, the application
+  // discards the former key, and the older records are then as good as deleted.
   const store = withVerifiedTrim(outsideCallersContext(hostStore))
   const { callInTime, lastSilence } = createTimeLimit(Refusal)
   return {
@@ -120,7 +120,7 @@ export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): S
         'append',
         async () =>
           await store.append(name, index, record).catch((error: unknown) => {
-            // The error of an ORM holds the parameters of its query, and hosts log it.
+            // The error of an ORM holds the parameters of its query, and applications log it.
             throw hasClearKey(record) ? withoutQuery(error) : error
           }),
       )

@@ -1,8 +1,8 @@
 // Reads the parts in a store, and joins them into whole records. Several processes may try to store the same next
 // record, so the parts of their attempts may alternate. The first attempt that is complete counts.
 //
-// There are two kinds of indexes. The host's store gives an index to each part, which is called a store index here. The
-// index of a whole record counts only whole records.
+// There are two kinds of indexes. The application's store gives an index to each part, which is called a store index
+// here. The index of a whole record counts only whole records.
 
 import type { StoredRecord } from '../stores/store.ts'
 import type { BlockStore } from './call-store.ts'
@@ -11,7 +11,7 @@ import { type Part, type PartMode, partIn } from './part-format.ts'
 /** Creates the error for a damaged part (`damage`), or for a store that lacks its first records (`gap`). */
 export type RefuseParts = (fault: 'damage' | 'gap') => Error
 
-/** Where a whole record begins in the host's store. */
+/** Where a whole record begins in the application's store. */
 export interface RecordStart {
   readonly index: number
   readonly firstStoreIndex: number
@@ -35,7 +35,7 @@ export interface Attempt {
  */
 type Stage = 'unsplit' | 'switching' | 'parts'
 
-/** A host's store, and what this process has read from it or written to it. */
+/** An application's store, and what this process has read from it or written to it. */
 export interface PartLog {
   readonly store: BlockStore
   readonly refuse: RefuseParts

@@ -1,5 +1,6 @@
-// Makes a host's store take records of any size. A large record is split into parts, which are appended one after the
-// other. The caller sees only whole records. `part-format.ts` defines the parts, and `part-reader.ts` joins them again.
+// Makes an application's store take records of any size. A large record is split into parts, which are appended one
+// after the other. The caller sees only whole records. `part-format.ts` defines the parts, and `part-reader.ts` joins
+// them again.
 //
 // So there are two kinds of indexes. The caller's record index counts whole records, and the store index counts parts:
 //
@@ -82,7 +83,7 @@ function hasChangedPart(attempt: Attempt | undefined, sentPieces: readonly Uint8
   })
 }
 
-/** Appends one part or unsplit record to the host's store. If the store takes it, it is added to `log` too. */
+/** Appends one part or unsplit record to the application's store. If the store takes it, it is added to `log` too. */
 async function appendToStore(log: PartLog, stored: StoredRecord): Promise<boolean> {
   const isStored = await log.store.append(stored)
   if (isStored) addStored(log, stored)
@@ -137,8 +138,8 @@ interface PartTrim {
 }
 
 /**
- * A trim deletes all records before a snapshot. The caller gives the record index of that snapshot, but the host's
- * store needs the store index of its first part. A `RecordStart` is this pair of indexes.
+ * A trim deletes all records before a snapshot. The caller gives the record index of that snapshot, but the
+ * application's store needs the store index of its first part. A `RecordStart` is this pair of indexes.
  *
  * Each record in `log.wholeRecords` has its pair, but each read drops the older records. So two pairs are kept here:
  *

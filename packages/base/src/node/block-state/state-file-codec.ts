@@ -142,7 +142,8 @@ export async function decodeHeader(
     throw new Refusal('STATE_FILE_UNSUPPORTED_VERSION', `a later release wrote ${labelOf(block)}; use that release`)
   const [, lock, keyText] = KEY_FIELDS.exec(keyFields) ?? []
   if (keyText === undefined) throw damaged(block)
-  // `checkLocked` throws unless the host has given a key exactly for a locked state. An offered key counts as one.
+  // `checkLocked` throws unless the application has given a key exactly for a locked state. An offered key counts as
+  // one.
   if (lock === 'clear' || offeredWrapper === null) block.checkLocked(lock === 'locked')
   const storedKey = Buffer.from(keyText, 'base64')
   if (lock === 'clear') return { line, key: storedKey, version, wrapper: null }

@@ -24,7 +24,7 @@ interface EarlyClaims {
 
 /**
  * After a lost race, the decision must be undone. With `isUndoSlow` that may take long, as when a journal rebuilds the
- * host's state. A claim before each decision is then cheaper than a lost race.
+ * application's state. A claim before each decision is then cheaper than a lost race.
  */
 function createEarlyClaims(rules: Pick<StateRules<unknown, unknown>, 'isUndoSlow'>): EarlyClaims {
   let claimEachRecordUntil = -Infinity

@@ -1,5 +1,5 @@
-// An ORM can find an open transaction in the async context, and put our query into it. The host's rollback would then
-// undo an acknowledged write. So no call of a store runs in the context of the request that has caused it.
+// An ORM can find an open transaction in the async context, and put our query into it. The application's rollback would
+// then undo an acknowledged write. So no call of a store runs in the context of the request that has caused it.
 
 import { hash } from 'node:crypto'
 import { keepAsyncContext, keepLoadingContext } from '../../async/keep-context.ts'
@@ -15,7 +15,8 @@ const inLoadingContext = keepLoadingContext()
 export type StoreMethods = Required<Omit<Store, 'pollMs'>>
 
 /**
- * Returns the items with bytes in the result of a host's `read`. That result is not checked yet, and may be anything.
+ * Returns the items with bytes in the result of an application's `read`. That result is not checked yet, and may be
+ * anything.
  */
 export const recordsIn = (result: unknown): readonly StoredRecord[] =>
   Array.isArray(result) ? (result as StoredRecord[]).filter((row) => isBytes((Object(row) as StoredRecord).record)) : []
@@ -24,8 +25,8 @@ export const digestOf = ({ record }: StoredRecord): string => hash('sha256', rec
 
 /**
  * Returns the store of one manager or block, whose calls never run in the async context of their caller. They run in
- * the context in which this function was called, the opening's context, because that may name the host's tenant. If the
- * opening ran in a transaction that has since ended, the calls go on outside any request.
+ * the context in which this function was called, the opening's context, because that may name the application's tenant.
+ * If the opening ran in a transaction that has since ended, the calls go on outside any request.
  */
 export function outsideCallersContext(store: Store): StoreMethods {
   let inContext = keepAsyncContext()

@@ -96,11 +96,11 @@ function hasLostRecord(knownPosition: Position, records: readonly StoredRecord[]
 }
 
 /**
- * Warns if a record has another unlock key than the one before it. To change that key, the host gives a pair: first the
- * new key, and second the former one. Both are accepted, so a thief of the former key could forge a snapshot.
+ * Warns if a record has another unlock key than the one before it. To change that key, the application gives a pair:
+ * first the new key, and second the former one. Both are accepted, so a thief of the former key could forge a snapshot.
  *
- * The reader cannot refuse such a record, because it may be honest. While the host's processes restart one by one, some
- * still write with the former key, and others with the new one.
+ * The reader cannot refuse such a record, because it may be honest. While the application's processes restart one by
+ * one, some still write with the former key, and others with the new one.
  */
 function warnIfKeyChanged({ name, formerWrapper }: Block, before: Position, after: Position): void {
   const hasKeyPair = formerWrapper() !== null

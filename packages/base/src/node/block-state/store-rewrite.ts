@@ -83,8 +83,8 @@ export function createRewrites<State, Event>(
     await rewrite(() => []).finally(() => {
       newWrapper = null
     })
-    // If the new snapshot reads back damaged, only the former key opens a whole state. So `lock` must fail, or the host
-    // would discard that key.
+    // If the new snapshot reads back damaged, only the former key opens a whole state. So `lock` must fail, or the
+    // application would discard that key.
     const damage = snapshotDamage()
     if (damage !== null) throw new block.Refusal('STORE_FAILED', `keep both unlock keys: ${damage.message}`)
   }

@@ -1,5 +1,6 @@
 // A database may store a change after its caller has got an error, as after a timeout. The change then counts, but
-// nobody has emitted its audit events. This file notices that, and tells the host's audit log by the event `missed`.
+// nobody has emitted its audit events. This file notices that, and tells the application's audit log by the event
+// `missed`.
 //
 // A store numbers its records, and takes only one record for each number, the index. So a failed change is in doubt
 // until some record has its index.

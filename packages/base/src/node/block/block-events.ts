@@ -1,4 +1,4 @@
-// The types of the audit events that a block gives to the host's `onEvent`. They are not the events that a block
+// The types of the audit events that a block gives to the application's `onEvent`. They are not the events that a block
 // stores.
 
 /** An item that a change concerns. Its further fields depend on `kind`. */
@@ -78,5 +78,5 @@ export type EventFacts = Readonly<
  */
 export type BlockEvent = EventFacts & { readonly at: number }
 
-/** Passes an event to the host's listener, without its undefined fields. It never throws. */
+/** Passes an event to the application's listener, without its undefined fields. It never throws. */
 export type Emit = (facts: EventFacts) => void

@@ -1,5 +1,5 @@
-// Delivers audit events to the host's `onEvent`. A listener that fails never fails the block, and a client cannot flood
-// the listener with equal events.
+// Delivers audit events to the application's `onEvent`. A listener that fails never fails the block, and a client
+// cannot flood the listener with equal events.
 
 import { AsyncResource } from 'node:async_hooks'
 import { asError } from '../../errors/coded-errors.ts'

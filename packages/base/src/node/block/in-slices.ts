@@ -2,7 +2,7 @@ import { nextTurn } from '../pauses.ts'
 
 const SLICE_MS = 8
 
-/** Calls `use` for each item, and lets the host's event loop run in between. */
+/** Calls `use` for each item, and lets the application's event loop run in between. */
 export async function inSlices<Item>(items: Iterable<Item>, use: (item: Item) => Promise<void> | void): Promise<void> {
   let began = performance.now()
   for (const item of items) {

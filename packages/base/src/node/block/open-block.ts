@@ -106,7 +106,7 @@ export interface Block {
   readonly Refusal: BlockErrorClass
   /** Absent without `onEvent`, so that `emit?.(…)` builds no event. */
   readonly emit?: Emit | undefined
-  /** The host's store, or null if the block has a directory. */
+  /** The application's store, or null if the block has a directory. */
   readonly store: Store | null
   /** The directory, or `the store`, for messages. */
   readonly place: string
@@ -229,7 +229,7 @@ function throwUnlessKeyFitsLock(
   if (!isFileLocked && wrapper !== null) throw new Refusal('NOT_LOCKED', describeMissingLock(name, label))
 }
 
-/** The key wrappers for the host's unlock key, and for the second key of a pair. */
+/** The key wrappers for the application's unlock key, and for the second key of a pair. */
 interface UnlockWrappers {
   current: KeyWrapper | null
   former: KeyWrapper | null

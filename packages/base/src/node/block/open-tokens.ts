@@ -1,11 +1,12 @@
-// Lets a CA find the join tokens of its process by the `tokenId` of a grant. A host may wrap the tokens and copy the
-// grant, so no object leads from one block to the other. The channel also reaches other copies of this package.
+// Lets a CA find the join tokens of its process by the `tokenId` of a grant. An application may wrap the tokens and
+// copy the grant, so no object leads from one block to the other. The channel also reaches other copies of this
+// package.
 
 import { channel, subscribe, unsubscribe } from 'node:diagnostics_channel'
 
 /** What a CA may ask of a result of `openJoinTokens`. Only `sync` reads the store. */
 export interface OpenTokens {
-  /** The block's original method. If a server's `redeem` differs from it, the host has wrapped that method. */
+  /** The block's original method. If a server's `redeem` differs from it, the application has wrapped that method. */
   readonly redeem: unknown
   /** When `redeem` has last succeeded, by `performance.now()`. */
   readonly redeemedAt: () => number
@@ -13,7 +14,7 @@ export interface OpenTokens {
   readonly has: (tokenId: string) => boolean
   /** It is also true for a token that was pruned, because that token may have been revoked. */
   readonly isRevoked: (tokenId: string) => boolean
-  /** Whether the token has created this node id for this CSR. It is false for an id that the host has chosen. */
+  /** Whether the token has created this node id for this CSR. It is false for an id that the application has chosen. */
   readonly hasDrawn: (tokenId: string, csr: string | Uint8Array, nodeId: string) => boolean
 }
 

@@ -1,5 +1,5 @@
-// Implements `checkStore`, with which a host tests its own `Store`. Each function `check…` tests one part of the
-// contract.
+// Implements `checkStore`, with which an application tests its own `Store`. Each function `check…` tests one part of
+// the contract.
 
 import { randomBytes } from 'node:crypto'
 import { equalBytes } from '../../encoding/bytes.ts'

@@ -1,5 +1,5 @@
-// Recognizes the library behind a handle, which is the pool, client or ORM object that a host gives to a ready-made
-// store. Drivers and ORMs are known only by their shapes, so none of them is a dependency.
+// Recognizes the library behind a handle, which is the pool, client or ORM object that an application gives to a
+// ready-made store. Drivers and ORMs are known only by their shapes, so none of them is a dependency.
 
 type Method = (...given: never) => unknown
 
@@ -57,7 +57,7 @@ export const hasMethod = (handle: unknown, name: string): boolean => typeof memb
  */
 const OF_ONE_CONNECTION = ['beginTransaction', 'escapeLiteral', 'release', 'rollback', 'savepoint']
 
-/** Refuses a single connection or a transaction. The host's rollback there would undo an acknowledged record. */
+/** Refuses a single connection or a transaction. The application's rollback there would undo an acknowledged record. */
 function refuseOneConnection(call: string, handle: unknown): void {
   const isTransaction = memberOf(handle, 'isTransaction') === true || memberOf(handle, 'queryRunner') !== undefined
   if (isTransaction || OF_ONE_CONNECTION.some((name) => hasMethod(handle, name)))
@@ -98,7 +98,7 @@ export function recognizeServer(call: string, given: unknown): SqlDatabase {
 
 /**
  * Whether this is a database of `node:sqlite` or `better-sqlite3`. The package `sqlite3`, which has `parallelize`, is
- * excluded, because a statement on its connection would join an open transaction of the host.
+ * excluded, because a statement on its connection would join an open transaction of the application.
  */
 const isSynchronousSqlite = (handle: unknown): boolean =>
   hasMethod(handle, 'prepare') && hasMethod(handle, 'exec') && !hasMethod(handle, 'parallelize')

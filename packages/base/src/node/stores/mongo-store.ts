@@ -51,7 +51,7 @@ const DURABLE = {
 }
 /** With these settings, a write waits until one server has flushed its journal. */
 const JOURNALED = { writeConcern: { w: 1, journal: true } }
-/** The host's client may have other settings for the form of documents. */
+/** The application's client may have other settings for the form of documents. */
 const PLAIN_VALUES = { raw: false, promoteValues: true }
 /** A new primary has each acknowledged write, but `majority` can hide it for a moment. */
 const LOCAL = { readConcern: { level: 'local' } }

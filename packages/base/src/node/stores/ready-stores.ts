@@ -118,8 +118,8 @@ function storeInMemory(handle: object, prefix: string): ReadyStore {
  */
 export function sqliteStore(database: SqliteHandle, options: SqlStoreOptions = {}): ReadyStore {
   if (!isSequelizeInMemory(database)) return sqlStore('sqlite', recognizeSqlite(database), options)
-  // Sequelize has only one connection to a database in memory, so the host's rollback would undo our writes. Such a
-  // database ends with the process anyway, so a store in memory replaces it.
+  // Sequelize has only one connection to a database in memory, so the application's rollback would undo our writes.
+  // Such a database ends with the process anyway, so a store in memory replaces it.
   const store = storeInMemory(database, readSqlPrefix('sqliteStore', options))
   return loadOnFirstCall(options, () => store)
 }

@@ -63,7 +63,7 @@ function askSqlite(): Questions {
   }
 }
 
-/** Returns the first column of each row, because the host's library may rename it. */
+/** Returns the first column of each row, because the application's library may rename it. */
 const valuesIn = (result: unknown): readonly unknown[] =>
   rowsOf(result).map((row): unknown => Object.values(row as object)[0])
 
@@ -76,7 +76,8 @@ export async function inspectSql(run: RunStatement, dialect: SqlDialect, prefix:
   const union = questions
     .map(([, clauses], number) => `SELECT 'finding ${number}' AS found ${clauses}`)
     .join(' UNION ALL ')
-  // The limit is never reached. It overrides a host's `sql_select_limit`, which MySQL applies to a query without one.
+  // The limit is never reached. It overrides an application's `sql_select_limit`, which MySQL applies to a query
+  // without one.
   const found = valuesIn(await run(query(`${union} LIMIT 100`)))
   const texts = questions.filter((_, number) => found.includes(`finding ${number}`)).map(([text]) => text)
   return { unsafe: texts.filter((text) => text in unsafe), hiding: texts.find((text) => text in hiding) }
@@ -130,8 +131,8 @@ export async function explainSqliteFailure(run: RunStatement, prefix: string, er
  * `synchronous_commit` for themselves, which a role may be forbidden to do. The plain ones are used then, with a
  * warning.
  *
- * The function asks the server beforehand, because the host's `query` may hide why a write has failed. Without an
- * answer, as from an emulation of PostgreSQL, it asks again for the next write.
+ * The function asks the server beforehand, because the application's `query` may hide why a write has failed. Without
+ * an answer, as from an emulation of PostgreSQL, it asks again for the next write.
  */
 export function createWriteChooser(run: RunStatement, statements: Statements): () => Promise<Writes> {
   const { durable } = statements

@@ -1,5 +1,5 @@
 // Repeats an SQL statement that has failed only because the database was busy. It also keeps waiting statements from
-// using up the host's connections.
+// using up the application's connections.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { reasonOf } from './database-errors.ts'
@@ -44,9 +44,9 @@ interface RunningCopy {
 }
 
 /**
- * Keeps the copies of a blocked statement from using up the host's pool. Callers give up on a statement that waits for
- * a lock on the table, and send it again. Each copy would hold a connection. So while an overdue copy waits for a lock,
- * a further copy waits in this function, where it needs no connection.
+ * Keeps the copies of a blocked statement from using up the application's pool. Callers give up on a statement that
+ * waits for a lock on the table, and send it again. Each copy would hold a connection. So while an overdue copy waits
+ * for a lock, a further copy waits in this function, where it needs no connection.
  *
  * @param findLockWait - Returns a row if a statement waits for such a lock. If none does, the overdue copies are on
  * lost connections.

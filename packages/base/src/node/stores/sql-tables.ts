@@ -11,7 +11,7 @@ const MISSING_SCHEMA = /ER_BAD_DB_ERROR|Unknown database/
  * PostgreSQL has denied the probe, so the table or its schema exists. The role may still be allowed the real statement.
  */
 const NOT_PERMITTED = /^42501 /
-/** Any error code of a database server. A host's own code or message does not count. */
+/** Any error code of a database server. An application's own code or message does not count. */
 const OTHER_FAILURE = /^(?:\d\d[\dA-Z]{3}|ER_\w+|SQLITE_\w+) /
 /** The code of a server, a driver or the network, or a message for which `pg` or Knex has no code. */
 const LOST_CONNECTION =
@@ -33,8 +33,8 @@ export async function lacksTables(run: RunStatement, { probe }: Statements): Pro
       if (!isRetry) continue
       const isKnownFailure = hasReason(error, OTHER_FAILURE) || isLostConnection(error)
       if (isKnownFailure) throw error
-      // After the retry, an error of an unknown form counts as a missing table. The host's function `query` may replace
-      // each error by one of its own.
+      // After the retry, an error of an unknown form counts as a missing table. The application's function `query` may
+      // replace each error by one of its own.
       return true
     }
 }

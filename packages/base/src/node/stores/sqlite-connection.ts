@@ -1,5 +1,5 @@
-// Runs the statements of a store on a SQLite connection that the host may use too. Each statement gets our settings for
-// durability, and the host's settings are restored afterwards.
+// Runs the statements of a store on a SQLite connection that the application may use too. Each statement gets our
+// settings for durability, and the application's settings are restored afterwards.
 
 import { chmodSync, existsSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -38,15 +38,15 @@ function runPrepared(db: SqliteConnection, { sql, values, returnsRows }: Stateme
   const cache = preparedOf.get(db) ?? new Map<string, Prepared>()
   const cached = cache.get(sql)
   const prepared = cached ?? db.prepare(sql)
-  // Only the database of a driver, which has `open`, gets a cache. A host's own adapter may lead to another database at
-  // each call.
+  // Only the database of a driver, which has `open`, gets a cache. An application's own adapter may lead to another
+  // database at each call.
   if ('open' in db) preparedOf.set(db, cache.set(sql, prepared))
   try {
     prepared.setReturnArrays?.(false)
     return prepared[returnsRows ? 'all' : 'run'](...values)
   } catch (error) {
     cache.delete(sql)
-    // The host has closed a database of `node:sqlite`, and may have opened it again.
+    // The application has closed a database of `node:sqlite`, and may have opened it again.
     if (cached !== undefined && hasReason(error, /finalized/)) return runPrepared(db, { sql, values, returnsRows })
     throw error
   }
@@ -70,8 +70,8 @@ function meetsOpenStatement(db: SqliteConnection, sql: string): boolean {
 }
 
 /**
- * Reads the newest records while the host has an open iterator. In WAL mode, that iterator keeps its connection on an
- * old view of the database, which may lack an eviction. So the read then uses a second connection.
+ * Reads the newest records while the application has an open iterator. In WAL mode, that iterator keeps its connection
+ * on an old view of the database, which may lack an eviction. So the read then uses a second connection.
  */
 function readNewest(db: SqliteConnection, statement: Statement): unknown {
   const schema = schemaOf(statement)
@@ -96,8 +96,8 @@ function readNewest(db: SqliteConnection, statement: Statement): unknown {
 const warned = new WeakSet<SqliteConnection>()
 
 /**
- * Runs a statement while the host has an open `iterate()` of `node:sqlite`, which is an implicit transaction. The
- * statement cannot wait for its end, because the host may await the store inside its loop.
+ * Runs a statement while the application has an open `iterate()` of `node:sqlite`, which is an implicit transaction.
+ * The statement cannot wait for its end, because the application may await the store inside its loop.
  */
 function runBesideIterator(db: SqliteConnection, statement: Statement): unknown {
   const isRead = /^\s*SELECT/.test(statement.sql)
@@ -114,8 +114,9 @@ function runBesideIterator(db: SqliteConnection, statement: Statement): unknown 
 }
 
 /**
- * Runs a statement on the host's connection. The host's settings are back before its code runs again. SQLite refuses to
- * set `synchronous` inside a transaction, so the statement never joins one. It fails, and is repeated later.
+ * Runs a statement on the application's connection. The application's settings are back before its code runs again.
+ * SQLite refuses to set `synchronous` inside a transaction, so the statement never joins one. It fails, and is repeated
+ * later.
  */
 export function runOnConnection(db: SqliteConnection, statement: Statement): unknown {
   const undo: string[] = []

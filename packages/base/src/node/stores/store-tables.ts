@@ -1,4 +1,5 @@
-// The definitions of the tables of an SQL store. Hosts have copied them into their migrations, so they must not change.
+// The definitions of the tables of an SQL store. Applications have copied them into their migrations, so they must not
+// change.
 
 import { readSqlPrefix, type StoreOptions } from './store-options.ts'
 

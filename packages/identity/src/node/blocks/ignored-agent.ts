@@ -1,5 +1,5 @@
-// A host's `join` gets an agent that verifies the server against the root in the join token. If its HTTP client ignores
-// that agent, the token may reach a man in the middle. This file notices that mistake, and only warns.
+// An application's `join` gets an agent that verifies the server against the root in the join token. If its HTTP client
+// ignores that agent, the token may reach a man in the middle. This file notices that mistake, and only warns.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
@@ -14,8 +14,8 @@ export function noteSigningInProcess(): void {
 }
 
 /**
- * Runs the host's `join`, and warns if it has got its certificate by an HTTP request to a server that nobody has
- * verified. A join inside the process, or over a transport of the host, gets no warning.
+ * Runs the application's `join`, and warns if it has got its certificate by an HTTP request to a server that nobody has
+ * verified. A join inside the process, or over a transport of the application, gets no warning.
  */
 export async function warnOfIgnoredAgent<Result>(
   join: () => Promise<Result>,

@@ -1,5 +1,5 @@
 // Writes and finds a message to the CA in the subject of a certificate request. The message goes there because the
-// host's `renew` function carries only the request. There are two messages:
+// application's `renew` function carries only the request. There are two messages:
 //
 // - `uses ROOT`: the machine has switched to a new root (`root-confirmation.ts`).
 // - `returns NODE TIME LINKS;`: an expired node asks for a certificate (`return-request.ts`).

@@ -1,4 +1,4 @@
-// The types of the host's functions `join` and `renew`, which carry a certificate request to its server.
+// The types of the application's functions `join` and `renew`, which carry a certificate request to its server.
 
 import type { Agent } from 'node:https'
 import type { X509Input } from './given-files.ts'

@@ -1,6 +1,6 @@
 // During a root rotation, a machine tells the CA that it uses the new root. The CA waits for that before it drops the
 // old root, which would otherwise lock the machine out. The confirmation is a certificate request with a special
-// subject, so that it travels through the host's route for renewals.
+// subject, so that it travels through the application's route for renewals.
 
 import { PRINTABLE_STRING } from '../../der/tags.ts'
 import type { Signer } from '../../ports.ts'

@@ -1,4 +1,4 @@
-// Builds the client of an external CA from the host's options: the protocol of cfssl, over HTTPS.
+// Builds the client of an external CA from the application's options: the protocol of cfssl, over HTTPS.
 
 import { checkNotPolluted, copySettings } from '@leastwise/base'
 import { followRenewals } from '@leastwise/base/node'
@@ -35,7 +35,7 @@ export const connectExternalCa = (
 ): ExternalAuthority => {
   // Roots that are inherited from a polluted `Object.prototype` would replace the default, and be trusted.
   checkNotPolluted('serverRoots')
-  // The options are copied, but the copy follows a host that renews its `client` certificate in place.
+  // The options are copied, but the copy follows an application that renews its `client` certificate in place.
   const { urls, serverRoots, client, authenticator } = followRenewals(copySettings(options), options, 'client')
   return openExternalAuthority({
     urls: urls.map(parseCfsslUrl),

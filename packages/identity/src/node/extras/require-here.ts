@@ -9,7 +9,7 @@ import { FILE_OF_CALLER } from '../../helpers/file-of-caller.ts'
  * has converted the package to CommonJS.
  */
 export function requireHere(): NodeJS.Require {
-  // The function reads the name of this file from a stack trace. Its own context keeps the host's settings out.
+  // The function reads the name of this file from a stack trace. Its own context keeps the application's settings out.
   const fileOfCaller = runInNewContext(FILE_OF_CALLER) as () => string
   return createRequire(fileOfCaller())
 }

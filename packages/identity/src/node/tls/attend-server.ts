@@ -1,5 +1,5 @@
-// Watches the connections of a host's server, so that each can be closed gracefully after a certificate has changed.
-// It also keeps two kinds of bad request from ending the process: a reset stream, and an invalid host name.
+// Watches the connections of an application's server, so that each can be closed gracefully after a certificate has
+// changed. It also keeps two kinds of bad request from ending the process: a reset stream, and an invalid host name.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Session } from 'node:http2'
@@ -69,8 +69,9 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
 
   server.prependListener('secureConnection', onConnection)
   server.on('session', onSession)
-  // Any listener for `request` makes an HTTP/2 server handle every stream through the compatibility API. The host may
-  // use the event `stream` instead. So `onRequest` is added only when the host adds its own listener for `request`.
+  // Any listener for `request` makes an HTTP/2 server handle every stream through the compatibility API. The
+  // application may use the event `stream` instead. So `onRequest` is added only when the application adds its own
+  // listener for `request`.
   const onListener = (event: string | symbol): void => {
     if (event !== 'request') return
     server.off('newListener', onListener)

@@ -24,7 +24,8 @@ export function keepClientChains(roots: () => readonly Certificate[]): ClientCha
     socket.prependOnceListener('secure', () => readClientChain(socket, onlyRoot()))
   }
   function onKeyLine(this: Server, line: Buffer, socket: TLSSocket): void {
-    // The line has a session key, so it is wiped, unless the host logs it with a listener or with `--tls-keylog`.
+    // The line has a session key, so it is wiped, unless the application logs it with a listener or with
+    // `--tls-keylog`.
     if (this.listenerCount('keylog') === 1 && socket.listenerCount('keylog') <= 1) line.fill(0)
     watchSocket(socket)
   }

@@ -1,4 +1,5 @@
-// Accepts certificates in each form that a host may have, and gives Node's TLS the one form that it reads correctly.
+// Accepts certificates in each form that an application may have, and gives Node's TLS the one form that it reads
+// correctly.
 
 import { decodeText, warnUnchecked } from '@leastwise/base'
 import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '../../pem/pem-file.ts'

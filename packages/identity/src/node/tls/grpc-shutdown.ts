@@ -1,6 +1,6 @@
-// Our TLS server accepts connections, and injects them: it hands them to the host's gRPC server. At its shutdown, gRPC
-// closes those connections itself. This file adds two things: new connections are refused from then on, and the
-// callback of `tryShutdown` waits until the open ones have closed.
+// Our TLS server accepts connections, and injects them: it hands them to the application's gRPC server. At its
+// shutdown, gRPC closes those connections itself. This file adds two things: new connections are refused from then on,
+// and the callback of `tryShutdown` waits until the open ones have closed.
 
 import type { Server, TLSSocket } from 'node:tls'
 
@@ -23,8 +23,8 @@ async function waitForClose(sockets: readonly TLSSocket[]): Promise<void> {
 
 /**
  * Applies the shutdown of a gRPC server to the connections of `server`. gRPC does not wait for the calls of injected
- * connections, and goes on to accept new ones. The host still closes `server`, because a second `close` would give it
- * an error.
+ * connections, and goes on to accept new ones. The application still closes `server`, because a second `close` would
+ * give it an error.
  */
 export function followShutdown(service: GrpcShutdown, server: Server): void {
   const { tryShutdown, forceShutdown } = service

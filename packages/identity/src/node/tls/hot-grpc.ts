@@ -1,7 +1,7 @@
 // A gRPC channel that follows the renewals of a certificate. A `HotTls` holds the current certificate and roots.
 //
-// The host gets one stable channel, which forwards each call to an inner channel. That one is replaced after a renewal,
-// and when one of its connections is asked to close.
+// The application gets one stable channel, which forwards each call to an inner channel. That one is replaced after a
+// renewal, and when one of its connections is asked to close.
 
 import type { Socket } from 'node:net'
 import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'

@@ -1,5 +1,5 @@
-// A host may pass Node's standard TLS settings, such as `minVersion`. This file picks those that cannot weaken our
-// checks.
+// An application may pass Node's standard TLS settings, such as `minVersion`. This file picks those that cannot weaken
+// our checks.
 
 import tls, { type ConnectionOptions, type SecureContextOptions } from 'node:tls'
 
@@ -76,7 +76,7 @@ export function withSettings(ours: SecureContextOptions, settings: SecureContext
   return {
     ...ours,
     ...others,
-    // A host may only narrow the versions: to TLS 1.3 alone, or to TLS 1.2 alone.
+    // An application may only narrow the versions: to TLS 1.3 alone, or to TLS 1.2 alone.
     ...(minVersion === 'TLSv1.3' ? { minVersion } : {}),
     ...(secureProtocol.startsWith('TLSv1_2') ? { maxVersion: 'TLSv1.2' } : {}),
     secureOptions: secureOptions | (ours.secureOptions ?? 0),

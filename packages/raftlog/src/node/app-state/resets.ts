@@ -1,5 +1,5 @@
-// `evolve` starts with a copy of `initial`. But to reset its state, it may return the host's own object. If a later
-// event changed that object in place, the next reset would bring the removed data back.
+// `evolve` starts with a copy of `initial`. But to reset its state, it may return the application's own object. If a
+// later event changed that object in place, the next reset would bring the removed data back.
 
 import { MAX_SMALL_STATE_BYTES } from './mutation-guard.ts'
 import { isObject, objectFieldsOf, objectsIn } from './state-objects.ts'
@@ -10,7 +10,7 @@ const MAX_WATCHED_INITIAL_LENGTH = 100 * MAX_SMALL_STATE_BYTES
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** The host's `initial`, and its keys whose values are objects. The key of a getter is not among them. */
+/** The application's `initial`, and its keys whose values are objects. The key of a getter is not among them. */
 interface ResetTarget {
   readonly initial: Fields
   readonly objectKeys: readonly string[]
@@ -32,16 +32,16 @@ function adoptObjects({ objectKeys }: ResetTarget, state: Fields, copy: Fields):
   return objectKeys.filter((key) => isObject(state[key])).every((key) => Reflect.set(state, key, copy[key]))
 }
 
-/** Keeps the host's `initial` out of the state where it can, and otherwise notices the damage. */
+/** Keeps the application's `initial` out of the state where it can, and otherwise notices the damage. */
 export class ResetGuard {
   readonly #initialText: string
   /** A reset to this is copied. */
   readonly #target: ResetTarget | null = null
-  /** The host's `initial`, for as long as it is cheap to check. */
+  /** The application's `initial`, for as long as it is cheap to check. */
   #watched: object | null = null
 
   /**
-   * @param initial - The host's own object, and not a copy of it.
+   * @param initial - The application's own object, and not a copy of it.
    * @param encoded - Its content when the state was opened.
    */
   constructor(initial: unknown, { text }: EncodedState) {
@@ -56,8 +56,8 @@ export class ResetGuard {
   /**
    * Returns a copy of a state that was reset to `initial`, and any other state as it is.
    *
-   * @param formerState - The argument of the host's function. If that was reset in place, only its members are replaced,
-   *   because the host may hold it.
+   * @param formerState - The argument of the application's function. If that was reset in place, only its members are
+   *   replaced, because the application may hold it.
    */
   copyIfReset(state: unknown, formerState: unknown): unknown {
     const target = this.#target
@@ -75,7 +75,7 @@ export class ResetGuard {
   hasChangedInitial(objectsOfState: ReadonlySet<object>): boolean {
     const initial = this.#watched
     const text = tryEncodeState(initial)
-    // The host may go on using its object, for example as a cache that grows.
+    // The application may go on using its object, for example as a cache that grows.
     if (text === null || text.length > MAX_WATCHED_INITIAL_LENGTH) this.#watched = null
     if (text === null || text === this.#initialText) return false
     return [...objectsIn(initial)].some((object) => objectsOfState.has(object))

@@ -1,4 +1,4 @@
-// Finds the objects of which a host's state consists.
+// Finds the objects of which an application's state consists.
 
 import { isDate, isMap, isSet } from 'node:util/types'
 import { isOpaqueState } from '@leastwise/base'
@@ -22,8 +22,8 @@ export function objectFieldsOf(object: object): ReadonlyMap<string, object> {
 
 /**
  * Whether the result of `evolve` builds on the state before: it is the same object, or shares a member object with it.
- * A wholly new result may be a constant of the host, which the next event must not change. The caller may then replace
- * the result by a copy. An opaque state, such as that of `secretCatalogue`, is immutable, and so needs no copy.
+ * A wholly new result may be a constant of the application, which the next event must not change. The caller may then
+ * replace the result by a copy. An opaque state, such as that of `secretCatalogue`, is immutable, and so needs no copy.
  */
 export function continuesState(before: unknown, after: unknown): boolean {
   if (before === after || isOpaqueState(after)) return true

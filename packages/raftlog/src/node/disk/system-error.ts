@@ -1,5 +1,5 @@
-// Turns the errors of system calls into coded errors with a remedy, so that a host can tell a full disk from a broken
-// one.
+// Turns the errors of system calls into coded errors with a remedy, so that an application can tell a full disk from a
+// broken one.
 
 import { errorCodeOf } from '@leastwise/base'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'

@@ -1,5 +1,5 @@
-// A journal that has a snapshot no longer reads `initial`. So a field that a host adds to `initial` without a new
-// `version` appears in a small test, and is missing in production.
+// A journal that has a snapshot no longer reads `initial`. So a field that an application adds to `initial` without a
+// new `version` appears in a small test, and is missing in production.
 //
 // The stored data cannot show this mistake. It does not have the former `initial`, and a snapshot also lacks a field
 // that `evolve` has removed. But the test of an update opens one journal with both deciders, and this file compares them.

@@ -22,7 +22,7 @@ export function dataKeyCache({ maxKeys, maxAgeMs, clock }: DataKeyCacheOptions):
   // `LRUCache` would treat 0 and NaN as "no limit".
   if (!isCount(maxKeys)) throw new RangeError('maxKeys must be a whole number of at least 1')
   if (!isCount(maxAgeMs)) throw new RangeError('maxAgeMs (keyMaxAgeMs of a log) must be a whole number of at least 1')
-  // `LRUCache` publishes its values on a diagnostics channel. A closure keeps the key out of a host's log.
+  // `LRUCache` publishes its values on a diagnostics channel. A closure keeps the key out of an application's log.
   const cache = new LRUCache<string, () => Uint8Array>({
     max: maxKeys,
     ttl: maxAgeMs,

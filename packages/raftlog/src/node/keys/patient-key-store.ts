@@ -1,5 +1,6 @@
-// A log reads each new key ring back, and gives up the change if that read fails or has another ring. But a host's key
-// store may read through a cache or from a replica. So the first read after a save is repeated for a few seconds.
+// A log reads each new key ring back, and gives up the change if that read fails or has another ring. But an
+// application's key store may read through a cache or from a replica. So the first read after a save is repeated for a
+// few seconds.
 //
 // A key ring holds the encrypted data keys of a log.
 

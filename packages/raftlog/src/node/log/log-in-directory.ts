@@ -159,7 +159,7 @@ interface OpenerOptions {
 
 /** Makes each opening for writing. The first one also locks the log with the new unlock key, and wipes both keys. */
 function createOpener({ kind, directory, unlockKeys, currentOptions, unlisten }: OpenerOptions) {
-  /** The host's unlock keys, until they are used and wiped. */
+  /** The application's unlock keys, until they are used and wiped. */
   let pendingKeys = unlockKeys
   let hasNewKey = false
   let wasWritable = false

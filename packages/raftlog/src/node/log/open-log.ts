@@ -45,7 +45,7 @@ export function logParts(options: LogOptions): SealedLogParts {
   warnOfIgnored('a log', options, ['anchor'], 'give it in the option anchoring')
   return {
     ...options,
-    // A host's key store may lag behind its own writes, so the first read after a save is repeated for a while.
+    // An application's key store may lag behind its own writes, so the first read after a save is repeated for a while.
     keys: patientKeyStore(options.keys),
     files: options.files ?? nodeFiles(options.directory),
     suite: nodeCipherSuite,

@@ -140,8 +140,8 @@ function exitIfOrphaned(gate: number | undefined): string {
  * Returns the arguments and the gate of a plan of level `namespace`, with `exitIfOrphaned` directly after
  * `--pdeathsig KILL`.
  *
- * A plan whose start the host has changed gets no such check. Behind a program that forks, the check would see the
- * wrong parent. Before a further option, it would cut that option off from `setpriv`.
+ * A plan whose start the application has changed gets no such check. Behind a program that forks, the check would see
+ * the wrong parent. Before a further option, it would cut that option off from `setpriv`.
  */
 function withOrphanCheck(plan: IsolationPlan, gate: number | undefined): Pick<Launch, 'args' | 'gate'> {
   const setpriv = findProgram('setpriv')

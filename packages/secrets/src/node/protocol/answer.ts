@@ -21,10 +21,10 @@ import { decodeAssignmentSet, textOfOwnSet } from '../../wire/codecs.ts'
 // - tag: the worker sends it back as `after`: a hash of the ids of its grants and of the versions of its values, a dot,
 //   and the number of the list of evictions. It is `null` for a node that the CA does not know
 // - held: `tag`, with the mark of the list after the first 14 digits of the hash. A worker that has accepted the list
-//   sends it in place of `tag`. Both have one form, because a host may check it. Release 0.7 does not use it
+//   sends it in place of `tag`. Both have one form, because an application may check it. Release 0.7 does not use it
 // - evictions: the result of `ca.evictions()`. If `after` has the mark of a recent list, it only continues that list
 // - set: the text of `encodeAssignmentSet` for a complete set. It is absent if `after` has the same hash, or `tag` is
-//   `null`. The `id` of a task is that of its grant, and `taskId` is the host's. A poll with `cursor` may get an
+//   `null`. The `id` of a task is that of its grant, and `taskId` is the application's. A poll with `cursor` may get an
 //   incremental set
 
 /** A task as a worker gets it. Its `id` is that of the grant. */
@@ -47,7 +47,9 @@ export function wipeSet({ changes }: AssignmentSet<SentTask>): void {
 
 const isString = (value: unknown): value is string => typeof value === 'string'
 
-/** The host gets `taskId`, and may use it in a path or a command. `placeSecrets` checks the names of the files. */
+/**
+ * The application gets `taskId`, and may use it in a path or a command. `placeSecrets` checks the names of the files.
+ */
 function checkTask({ taskId, references }: SentTask): void {
   if (!isString(taskId) || !references.every(({ target, secretId }) => isString(target) && isString(secretId)))
     throw new TypeError('a field of a task is not a string')

@@ -1,4 +1,5 @@
-// Checks the arguments of `put`, `setZones` and `grant` for a host's mistakes. None of these checks reads the state.
+// Checks the arguments of `put`, `setZones` and `grant` for an application's mistakes. None of these checks reads the
+// state.
 
 import { checkOption, checkOptions, OPTION_TYPES, plainClassOf } from '@leastwise/base'
 import { checkReach } from '../../catalogue/reach.ts'
@@ -21,7 +22,7 @@ const GRANT = {
   files: 'an object from file names to names of secrets',
 } as const
 
-/** With these options, a host probably wants to send the job itself. */
+/** With these options, an application probably wants to send the job itself. */
 const JOB_OPTIONS = ['payload', 'data', 'spec', 'command', 'env']
 
 function explainJobOption(task: unknown): void {

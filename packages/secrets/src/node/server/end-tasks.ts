@@ -1,4 +1,5 @@
-// Ends tasks that the host has not released itself: those that a worker reports as finished, and those of a lost node.
+// Ends tasks that the application has not released itself: those that a worker reports as finished, and those of a lost
+// node.
 
 import type { BlockState, Emit, EventFacts } from '@leastwise/base/node'
 import { decideSecrets, type SecretsState, type StoredEvent } from './secrets-state.ts'

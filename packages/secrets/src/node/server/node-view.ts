@@ -50,7 +50,10 @@ export interface NodeView {
 const allowsZone = (allSecrets: AllSecrets, secretId: string, zone: string): boolean =>
   allSecrets.get(secretId)?.zones?.includes(zone) ?? true
 
-/** `grant` has checked the zone too. But since then, a host may have given the node's id to a node of another zone. */
+/**
+ * `grant` has checked the zone too. But since then, an application may have given the node's id to a node of another
+ * zone.
+ */
 const fitsZone = (allSecrets: AllSecrets, task: GrantedTask, zone: string): boolean =>
   task.secretIds.every((secretId) => allowsZone(allSecrets, secretId, zone))
 

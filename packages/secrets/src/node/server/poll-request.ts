@@ -8,7 +8,7 @@
 //   tag    <hash>.<number>                   the next list of evictions is whole
 //   held   <start of hash><mark>.<number>    the next list can have only the later entries
 //
-// Both have the same form, because a host's own route may check the form of `after`.
+// Both have the same form, because an application's own route may check the form of `after`.
 
 import type { NodeView } from './node-view.ts'
 

@@ -1,4 +1,5 @@
-// An isolated program may run below wrapper processes. This file makes a host's signal reach the program itself.
+// An isolated program may run below wrapper processes. This file makes an application's signal reach the program
+// itself.
 
 import type { IsolationLevel } from '../isolation/isolation-capabilities.ts'
 import { flatten, programsOf } from '../processes/process-tree.ts'
@@ -19,7 +20,8 @@ export function routeSignals({ child, pid, signal }: RunningTask, level: Isolati
     if (programs.length === 0) signal(name)
     for (const program of programs) sendSignal(systemProcesses, program.pid, name)
   }
-  // A host may call `child.kill` in place of `signal`. Node's own method stays for a number, and for an ended process.
+  // An application may call `child.kill` in place of `signal`. Node's own method stays for a number, and for an ended
+  // process.
   const kill = child.kill.bind(child)
   child.kill = (name = 'SIGTERM') => {
     if (typeof name === 'number' || !isRunning()) return kill(name)

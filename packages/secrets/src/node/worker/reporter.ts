@@ -1,7 +1,7 @@
 import { asError } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
 
-/** Brings the errors of a worker to its host. */
+/** Brings the errors of a worker to its application. */
 export interface Reporter {
   readonly report: (error: unknown, taskId?: string) => void
   /**

@@ -117,7 +117,7 @@ export interface CaTimes {
   readonly trustedTime: number
 }
 
-/** The state before the first event. The pure call lets a host's bundler leave the deciders out of a worker. */
+/** The state before the first event. The pure call lets an application's bundler leave the deciders out of a worker. */
 export const NO_CA: CaState = /* @__PURE__ */ (() => ({
   authority: clusterAuthority.initial,
   roots: [],

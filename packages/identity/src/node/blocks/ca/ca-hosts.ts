@@ -1,4 +1,4 @@
-// Signs TLS server certificates for DNS names and IP addresses: for the host program (`ca.signHost`), and for a node
+// Signs TLS server certificates for DNS names and IP addresses: for the application (`ca.signHost`), and for a node
 // that the option `hosts` gives names to. The CA stores nothing about them, so they cannot be revoked.
 
 import { checkOption, checkOptions } from '@leastwise/base'

@@ -88,7 +88,7 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
           'only a worker can renew an expired certificate, and only within the grace period (graceMs); let this machine join with a new token',
         )
     }
-    // The host may have granted this node less than the default.
+    // The application may have granted this node less than the default.
     const lifetimeMs = Math.min(options.lifetimeMs, lastRequestOf(provenNode).lifetimeMs)
     return await sign(
       csr,

@@ -1,5 +1,5 @@
-// Creates a root for `openCa`, or imports the host's. A key is stored only if it was made here or given as PEM or DER.
-// A `Signer` or a `CryptoKey` stays with the host, so the stored state then has no key of that root.
+// Creates a root for `openCa`, or imports the application's. A key is stored only if it was made here or given as PEM
+// or DER. A `Signer` or a `CryptoKey` stays with the application, so the stored state then has no key of that root.
 
 import { checkOption, copySettings, equalBytes, isBytes } from '@leastwise/base'
 import { followRenewals, systemRandom } from '@leastwise/base/node'
@@ -72,7 +72,7 @@ export const isKeyFile = (key: unknown): key is string | Uint8Array => typeof ke
 export function copyRootOptions<Options extends CaRootOptions>(givenOptions: Options): Options {
   const handles = ['key', 'nextKey'].filter((name) => !isBytes(Reflect.get(Object(givenOptions) as object, name)))
   const options = copySettings(givenOptions, [...handles, 'store', 'clock', 'crypto', 'unlockKey'])
-  // The host may later renew its client certificate for the external CA in place, and the copy must see that.
+  // The application may later renew its client certificate for the external CA in place, and the copy must see that.
   if (options !== givenOptions) followRenewals(options.external, givenOptions.external, 'client')
   return options
 }

@@ -1,4 +1,4 @@
-// Copies and checks the grant that a host passes to `ca.sign`. A grant says which identity a certificate gets.
+// Copies and checks the grant that an application passes to `ca.sign`. A grant says which identity a certificate gets.
 
 import {
   checkNoInheritedZone,

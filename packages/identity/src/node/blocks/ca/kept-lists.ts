@@ -42,7 +42,7 @@ type Since = (heldMark: string) => Promise<MarkedList>
 interface KeptLists {
   /** Answers the request of a machine. */
   readonly since: Since
-  /** Signs the whole list for the host, without a time limit, and keeps it for the machines. */
+  /** Signs the whole list for the application, without a time limit, and keeps it for the machines. */
   readonly signWhole: () => Promise<MarkedList>
 }
 

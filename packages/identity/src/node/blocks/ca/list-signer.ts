@@ -75,7 +75,8 @@ export function createListSigners(log: CaLog, issuers: Issuers): ListSigners {
     },
     isRemote: () => {
       const [root] = log.state().roots
-      // A root whose key is not stored has a signer of the host, unless it has turned out to be at an external CA.
+      // A root whose key is not stored has a signer of the application, unless it has turned out to be at an external
+      // CA.
       return root?.privateKey === null && root.certificate !== rootWithListKey
     },
   }

@@ -1,5 +1,5 @@
 // Parses a certificate request for the CA. The strict parser of this package sees it first. Only an RSA request reaches a
-// library, and only if the host has allowed RSA. The caller verifies the signature.
+// library, and only if the application has allowed RSA. The caller verifies the signature.
 
 import { webcrypto } from 'node:crypto'
 import { checkOption } from '@leastwise/base'
@@ -27,7 +27,9 @@ const warnedOptions = new WeakSet<RequestOptions>()
  */
 const parsedRequests = new WeakSet<object>()
 
-/** Reads a request that the host has granted. It warns of the first request with host names, which the CA drops. */
+/**
+ * Reads a request that the application has granted. It warns of the first request with host names, which the CA drops.
+ */
 export async function readRequest(input: X509Input | Csr, options: RequestOptions): Promise<Csr> {
   const csr = await parseRequest(input, options)
   if (!warnedOptions.has(options) && hasHostName(csr)) {
@@ -41,7 +43,7 @@ export async function readRequest(input: X509Input | Csr, options: RequestOption
 }
 
 /**
- * Parses the certificate request that a host passes to `ca.sign` or `ca.renew`.
+ * Parses the certificate request that an application passes to `ca.sign` or `ca.renew`.
  *
  * @param options - With `rsa`, a request may have an RSA key. Only such a request loads `@peculiar/x509`.
  * @throws {@link IdentityError} `CSR_MALFORMED`, `CSR_TOO_LARGE`, `CSR_KEY_UNSUPPORTED`, and for an RSA request
@@ -59,7 +61,7 @@ const loadAndReadRsa = async (der: Uint8Array<ArrayBuffer>): Promise<Csr> =>
 export const requestIn = (csr: X509Input | Csr): X509Input =>
   isX509Input(csr) ? csr : ((Reflect.get(Object(csr) as object, 'der') ?? csr) as X509Input)
 
-/** Like {@link parseRequest}. A caller that passes null keeps `@peculiar/x509` out of the host's bundle. */
+/** Like {@link parseRequest}. A caller that passes null keeps `@peculiar/x509` out of the application's bundle. */
 export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loadAndReadRsa | null): Promise<Csr> {
   if (parsedRequests.has(csr as Csr)) return csr as Csr
   const input = requestIn(csr)
@@ -67,7 +69,7 @@ export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loa
   checkOption('ca.sign', 'csr', isX509Input(input) ? input : csr, 'PEM, DER or an object of @peculiar/x509', TYPES)
   const pem = readPem('certificate request', input, 'csr')
   try {
-    // If the host has passed a parsed request, `agreeingCsr` refuses one whose fields contradict its bytes.
+    // If the application has passed a parsed request, `agreeingCsr` refuses one whose fields contradict its bytes.
     const request = agreeingCsr(csr, parseCsr(pem))
     parsedRequests.add(request)
     return request

@@ -64,7 +64,7 @@ function isOnlyConfirmation(state: CaState, node: NodeRecord, csr: Csr): boolean
 
 function compareWithRecord(state: CaState, { nodeId, serial, fingerprint }: Peer, csr: Csr, times: CaTimes): Findings {
   const node = nodeOf(state.members, nodeId)
-  // A peer without a serial number is a grant that the host has written itself. It names no certificate.
+  // A peer without a serial number is a grant that the application has written itself. It names no certificate.
   if (node === null || !isRemembered(node, times))
     return serial === undefined ? NOTHING_FOUND : { isProven: false, verdict: 'unrecorded' }
   const lastCertificate = recordedCertificateOf(node)
@@ -77,7 +77,7 @@ function compareWithRecord(state: CaState, { nodeId, serial, fingerprint }: Peer
   if (serial === undefined) return { isProven, verdict: 'ordinary' }
 
   const hasLastSerial = serial === node.serial
-  // A grant that the host has put together may have the serial number without the fingerprint.
+  // A grant that the application has put together may have the serial number without the fingerprint.
   const fitsLastCertificate = showsLastCertificate || fingerprint === undefined
   const isRecorded = hasLastSerial ? fitsLastCertificate : isEarlierCertificate(state, node, serial, times)
   if (!isRecorded) return { isProven, verdict: 'unrecorded' }

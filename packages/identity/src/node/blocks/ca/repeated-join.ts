@@ -13,7 +13,7 @@ interface JoinRequest {
   readonly nodeId: string
   readonly tokenId: string
   readonly csr: Csr
-  /** The request as the host has passed it. `tokens.redeem` knows a request by its text. */
+  /** The request as the application has passed it. `tokens.redeem` knows a request by its text. */
   readonly csrText: string | Uint8Array
 }
 
@@ -22,9 +22,9 @@ export function checkKeyNotReplaced({ members }: CaState, { nodeId, tokenId, csr
   const lastChain = nodeOf(members, nodeId)?.certificate ?? ''
   const [lastCertificate] = lastChain === '' ? [] : parseCertificateChain(lastChain)
   if (lastCertificate === undefined || equalBytes(lastCertificate.publicKey, csr.publicKey)) return
-  // A host may pass one form of the request to `redeem`, and another one to `ca.sign`.
+  // An application may pass one form of the request to `redeem`, and another one to `ca.sign`.
   const forms = [csrText, csr.pem, csr.pem.trimEnd(), csr.der]
-  // An id that the host has chosen may get a new key, as when a machine is installed again.
+  // An id that the application has chosen may get a new key, as when a machine is installed again.
   // `hasDrawn` is true only if the token has created this id for this very request.
   const isRepeatedJoin = findOpenTokens(tokenId).some(({ hasDrawn }) =>
     forms.some((form) => hasDrawn(tokenId, form, nodeId)),

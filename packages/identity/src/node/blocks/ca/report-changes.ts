@@ -24,7 +24,7 @@ export function reportChanges(log: CaLog, emit: Emit): void {
     for (let count = countPhases(formerState); count < countPhases(newState); count += 1)
       emit({ event: 'root-rotation', phase: count % 2 === 0 ? 'reissuing' : 'idle' })
   }
-  // The listener runs in the async context of the start. Otherwise a host's audit log would name as the author of a
-  // change the request that has only happened to read it.
+  // The listener runs in the async context of the start. Otherwise an application's audit log would name as the author
+  // of a change the request that has only happened to read it.
   log.listen(AsyncResource.bind(report))
 }

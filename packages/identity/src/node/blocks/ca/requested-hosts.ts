@@ -1,4 +1,5 @@
-// Finds host names in a CSR. A node's certificate gets none of them, so the CA warns a host that has asked for some.
+// Finds host names in a CSR. A node's certificate gets none of them, so the CA warns an application that has asked for
+// some.
 
 import { type DerReader, enter, openDer, peekTag, readContent, skipAny } from '../../../der/reader.ts'
 import { BOOLEAN, implicit, OCTET_STRING, SEQUENCE } from '../../../der/tags.ts'

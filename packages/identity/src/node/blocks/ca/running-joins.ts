@@ -17,7 +17,7 @@ interface RedeemedJoin {
   readonly publicKey: Uint8Array
   /** The request as `redeem` has got it. */
   readonly csrText: string
-  /** The function that has redeemed the token. It may be the host's own. */
+  /** The function that has redeemed the token. It may be the application's own. */
   readonly redeem: unknown
 }
 
@@ -29,9 +29,9 @@ export interface RunningJoin extends RedeemedJoin {
 }
 
 export interface RunningJoins {
-  /** Tracks a join until the result is disposed. It returns null for a credential of the host, such as a JWT. */
+  /** Tracks a join until the result is disposed. It returns null for a credential of the application, such as a JWT. */
   readonly begin: (join: RedeemedJoin) => Promise<Disposable | null>
-  /** Finds a join by its key, because a host's wrapper of `ca.sign` may replace the request and the grant. */
+  /** Finds a join by its key, because an application's wrapper of `ca.sign` may replace the request and the grant. */
   readonly find: (publicKey: Uint8Array, nodeId: string, tokenId?: string) => RunningJoin | undefined
 }
 
@@ -58,15 +58,16 @@ async function syncFirstOpen(blocks: readonly OpenTokens[]): Promise<OpenTokens 
 }
 
 /**
- * A host's own `redeem` may revoke the token that it has just accepted, so that nobody can use it again. That join goes
- * on. Such a host may also open the tokens for each request, so any of the blocks may close during the join.
+ * An application's own `redeem` may revoke the token that it has just accepted, so that nobody can use it again. That
+ * join goes on. Such an application may also open the tokens for each request, so any of the blocks may close during
+ * the join.
  */
 async function checksAfterHostRedeem(blocks: readonly OpenTokens[], tokenId: string): Promise<TokenChecks> {
   // The token is checked before the store is read, because that read can fail. With a revoked token, the machine could
   // not repeat the failed join.
   if (blocks[0]?.isRevoked(tokenId) === true) return NO_CHECKS
   const firstTokens = await syncFirstOpen(blocks)
-  // The host may have revoked the token through another block, which only the store shows.
+  // The application may have revoked the token through another block, which only the store shows.
   if (firstTokens === null || firstTokens.isRevoked(tokenId)) return NO_CHECKS
   let tokens = firstTokens
   return {
@@ -78,7 +79,7 @@ async function checksAfterHostRedeem(blocks: readonly OpenTokens[], tokenId: str
 }
 
 async function checksFor(blocks: readonly OpenTokens[], { redeem, tokenId }: RedeemedJoin): Promise<TokenChecks> {
-  // If no block has this very function, the host has passed its own `redeem` or a wrapper.
+  // If no block has this very function, the application has passed its own `redeem` or a wrapper.
   const tokens = blocks.find((block) => block.redeem === redeem)
   if (tokens === undefined) return await checksAfterHostRedeem(blocks, tokenId)
   return { checkToken: () => checkNotRevoked(tokens, tokenId), syncTokens: tokens.sync }
@@ -99,7 +100,7 @@ export function trackRunningJoins(): RunningJoins {
       // A machine keeps its key when it tries another token, and its earlier join may still be running.
       const joinsOfKey = [...runningJoins].filter((join) => equalBytes(join.publicKey, publicKey))
       const joinsOfToken = joinsOfKey.filter((join) => tokenId === undefined || join.tokenId === tokenId)
-      // A host's wrapper may have replaced the node id. The newest join of this key then counts.
+      // An application's wrapper may have replaced the node id. The newest join of this key then counts.
       return joinsOfToken.findLast((join) => join.nodeId === nodeId) ?? joinsOfToken.at(-1)
     },
   }

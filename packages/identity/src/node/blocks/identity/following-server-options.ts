@@ -1,5 +1,5 @@
-// Lets a server that the host has created from `identity.serverOptions()` follow each renewal. Node offers no way from
-// the options to the server, so this file recognizes the server when it begins to listen.
+// Lets a server that the application has created from `identity.serverOptions()` follow each renewal. Node offers no
+// way from the options to the server, so this file recognizes the server when it begins to listen.
 //
 // `hot` holds the current certificate and roots. `hot.serve` gives each later certificate to a server.
 

@@ -115,7 +115,7 @@ async function firstPair(parts: HostParts, ask: AskHost, requestRenewal: () => v
   })
 }
 
-/** Gives the pair to the host's listener, and returns its validity, by which the next renewal is planned. */
+/** Gives the pair to the application's listener, and returns its validity, by which the next renewal is planned. */
 async function deliver({ clock, closed }: HostParts, listener: Listener, pair: HostPair): Promise<Validity> {
   closed.throwIfAborted()
   using deadline = createDeadline(closed, REQUEST_TIMEOUT_MS, clock)

@@ -89,7 +89,7 @@ export interface ConfirmingIdentity extends Pick<Trigger, 'wake'> {
   readonly current: () => Credentials
   /** Whether a connection with an earlier certificate or earlier roots is still open. */
   readonly hasFormerConnections: () => boolean
-  /** Stores the trust bundle, and sends a request through the host's `renew`. */
+  /** Stores the trust bundle, and sends a request through the application's `renew`. */
   readonly send: (csr: string, signal: AbortSignal) => Promise<void>
   readonly onFailed: (error: unknown) => void
 }

@@ -22,7 +22,7 @@ import { digestIn, hasDigest, isBundleGiven, obtainTrustBundle } from './trust-b
 export interface Joining extends Pick<JoiningIdentityOptions, 'connect' | 'token'> {
   readonly trustBundle?: JoiningIdentityOptions['trustBundle'] | undefined
   readonly join?: JoiningIdentityOptions['join'] | undefined
-  /** True if `join` is a function of this package, and not of the host. */
+  /** True if `join` is a function of this package, and not of the application. */
   readonly isOwn?: boolean
 }
 
@@ -57,8 +57,8 @@ export async function joinAndSave(
   // server can repeat its answer without another use of the token.
   const key = file.record().pendingKey ?? (await createPendingKey())
   await file.update(() => ({ pendingKey: key }))
-  // The host's `join` may bypass the agent that verifies the server. Only that agent calls `authorize`, so the host
-  // gets a warning if `noteVerified` has not run.
+  // The application's `join` may bypass the agent that verifies the server. Only that agent calls `authorize`, so the
+  // application gets a warning if `noteVerified` has not run.
   let hasVerifiedServer = false
   const noteVerified = (): void => {
     hasVerifiedServer = true

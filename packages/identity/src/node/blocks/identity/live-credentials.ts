@@ -80,7 +80,8 @@ export function createLiveCredentials(
       if (isRootStored) return
       await file.update(({ credentials, formerRoots }) => {
         const storedRoots = rootsOf(credentials?.trustBundle ?? trustBundle)
-        // The host's options may still name a dropped root. It is remembered, so that a later join does not trust it.
+        // The application's options may still name a dropped root. It is remembered, so that a later join does not
+        // trust it.
         const droppedRoots = storedRoots.filter((pem) => !trustBundle.includes(pem))
         return { credentials: current, formerRoots: [...formerRoots, ...droppedRoots] }
       })

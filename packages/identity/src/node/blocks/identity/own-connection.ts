@@ -1,5 +1,5 @@
-// Implements the option `connect`, with which a host brings its own byte stream, such as a tunnel through a proxy. TLS
-// runs inside that stream with the usual checks, so the stream need not be trusted.
+// Implements the option `connect`, with which an application brings its own byte stream, such as a tunnel through a
+// proxy. TLS runs inside that stream with the usual checks, so the stream need not be trusted.
 
 import { Agent, type AgentOptions, type RequestOptions } from 'node:https'
 import type { Duplex } from 'node:stream'
@@ -15,7 +15,7 @@ export type Connect = JoiningIdentityOptions['connect']
 /** A stream can fail after `node:https` has removed its listener. That would end the process. */
 const ignoreLateError = (): void => undefined
 
-/** Adds a stream of the host to the options of `tls.connect`. gRPC brings its own socket. */
+/** Adds a stream of the application to the options of `tls.connect`. gRPC brings its own socket. */
 function withStream<Where extends ConnectionOptions>(connect: NonNullable<Connect>, where: Where): Where {
   const host = where.host ?? 'localhost'
   const port = Number(where.port)
@@ -25,7 +25,7 @@ function withStream<Where extends ConnectionOptions>(connect: NonNullable<Connec
   }
 }
 
-/** Lets a dialer start TLS inside the host's streams. Its checks stay the same. */
+/** Lets a dialer start TLS inside the application's streams. Its checks stay the same. */
 export function dialThrough<Given extends Dialer>(connect: Connect, dialer: Given): Given {
   const { dial } = dialer
   const dialInStream: Dialer['dial'] = (where) =>
@@ -33,7 +33,7 @@ export function dialThrough<Given extends Dialer>(connect: Connect, dialer: Give
   return Object.assign(dialer, { dial: dialInStream })
 }
 
-/** Returns an HTTPS agent for a machine without a certificate. With `connect`, it uses the host's streams. */
+/** Returns an HTTPS agent for a machine without a certificate. With `connect`, it uses the application's streams. */
 export function agentThrough(connect: Connect, options: AgentOptions): Agent {
   if (connect === undefined) return new Agent(options)
   const createConnection = (where: RequestOptions): Duplex =>

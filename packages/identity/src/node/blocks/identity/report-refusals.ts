@@ -31,8 +31,8 @@ function clientOf(request: unknown): Client {
 const NO_REFUSALS: ReadonlySet<string> = new Set(['ALREADY_CLOSED', 'PEER_DISCONNECTED'])
 
 /**
- * Wraps the `peerOf` that the host calls. `serveHttps` uses the plain one and reports its own refusals, because it also
- * calls `peerOf` only to test a new connection.
+ * Wraps the `peerOf` that the application calls. `serveHttps` uses the plain one and reports its own refusals, because
+ * it also calls `peerOf` only to test a new connection.
  */
 export function reportRefusals(peerOf: OpenIdentity['peerOf'], emit: Emit | undefined): OpenIdentity['peerOf'] {
   if (emit === undefined) return peerOf

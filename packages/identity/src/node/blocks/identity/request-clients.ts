@@ -1,7 +1,8 @@
-// The HTTPS, `fetch` and gRPC clients that a host's `join` and `renew` functions get. Each verifies that its server is a
-// manager before it sends anything. Those for `fetch` and gRPC end with their attempt.
+// The HTTPS, `fetch` and gRPC clients that an application's `join` and `renew` functions get. Each verifies that its
+// server is a manager before it sends anything. Those for `fetch` and gRPC end with their attempt.
 //
-// A dialer opens the TLS connections of a client. `connect` is the host's option that replaces TCP by its own streams.
+// A dialer opens the TLS connections of a client. `connect` is the application's option that replaces TCP by its own
+// streams.
 
 import type { Agent } from 'node:https'
 import type { TLSSocket } from 'node:tls'

@@ -59,7 +59,7 @@ const explainsMore = (error: unknown): boolean =>
 
 /**
  * Asks for the certificate of an expired node. The same text is repeated while it is valid, also after a restart,
- * because a host may hold a request until somebody approves it.
+ * because an application may hold a request until somebody approves it.
  */
 export async function requestReturn(
   file: IdentityFile,

@@ -1,5 +1,5 @@
 // Gets the roots that a joining machine will trust. They may come from an unverified server, so they count only if they
-// match the digest in the join token. Only roots that the host gives directly need no token.
+// match the digest in the join token. Only roots that the application gives directly need no token.
 
 import {
   awaitUnlessAborted,

@@ -1,4 +1,4 @@
-// Checks the role and the zone that a host requires of a client in `identity.peerOf(request, wanted)`.
+// Checks the role and the zone that an application requires of a client in `identity.peerOf(request, wanted)`.
 
 import { checkOptions } from '@leastwise/base'
 import type { Role } from '../../../certificate/node-identity.ts'

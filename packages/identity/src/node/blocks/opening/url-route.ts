@@ -3,7 +3,7 @@
 //
 // `servers` runs a request at one of the URLs, and turns to the next if that server fails. A `JoinRoute` says how a
 // machine joins and renews. Its `prepareJoin` returns a `Joining`, which has the functions for one attempt to join.
-// There, `isOwn` says that `join` is a function of this package, and not of the host.
+// There, `isOwn` says that `join` is a function of this package, and not of the application.
 
 import { type Clock, findCredential, joinSignals } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
@@ -21,7 +21,7 @@ import type { JoinRoute } from './join-route.ts'
 interface UrlClient extends Pick<Joining, 'connect'> {
   readonly servers: AskServers
   readonly clock: Clock
-  /** Returns the host's `signal` until the identity is open. It may end each request early. */
+  /** Returns the application's `signal` until the identity is open. It may end each request early. */
   readonly openingSignal: () => AbortSignal | undefined
 }
 
@@ -69,7 +69,9 @@ function joiningByJoinToken(client: UrlClient, token: Joining['token']): Joining
   }
 }
 
-/** Joins with roots that the host has given. So the token may be any credential, and is fetched for each request. */
+/**
+ * Joins with roots that the application has given. So the token may be any credential, and is fetched for each request.
+ */
 const joiningByGivenRoots = (
   client: UrlClient,
   getToken: FetchToken,
@@ -91,7 +93,7 @@ const renewalsAt = (client: UrlClient): Pick<JoinRoute, 'connect' | 'renew' | 't
   renew: async (csr, requestOptions) => await fetchCertificate(client, 'renew', { csr }, requestOptions),
 })
 
-/** The route for a token that the host gives as a value. A machine that has joined before needs no token. */
+/** The route for a token that the application gives as a value. A machine that has joined before needs no token. */
 export function routeWithFixedToken(client: UrlClient, token: Joining['token']): JoinRoute {
   const joining = joiningByJoinToken(client, token)
   return {
@@ -103,7 +105,7 @@ export function routeWithFixedToken(client: UrlClient, token: Joining['token']):
   }
 }
 
-/** The route for a function of the host that supplies a token for each join. */
+/** The route for a function of the application that supplies a token for each join. */
 export const routeWithFetchedToken = (
   client: UrlClient,
   getToken: FetchToken,

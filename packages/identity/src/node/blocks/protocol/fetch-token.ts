@@ -1,4 +1,4 @@
-// Gets a join token from a function of the host. A function that hangs or returns no token fails the attempt.
+// Gets a join token from a function of the application. A function that hangs or returns no token fails the attempt.
 
 import { awaitUnlessAborted, type Clock, checkOption, decodeText, OPTION_TYPES } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'

@@ -1,7 +1,7 @@
 // Reads the link of the join tokens for `serveHttps`. Only this file knows that the tokens may lack some of it.
 //
-// A host's own object with `redeem` has no link, and nor have the tokens of release 0.8. Before release 0.12, the link
-// has no `bundle`.
+// An application's own object with `redeem` has no link, and nor have the tokens of release 0.8. Before release 0.12,
+// the link has no `bundle`.
 
 import { TOKENS_LINK, type TokensLink } from '@leastwise/base/node'
 
@@ -16,8 +16,8 @@ export interface LinkedTokens {
 type ExchangedLink = (() => Promise<void>) & Partial<Pick<TokensLink, 'bundle'>>
 
 /**
- * Searches the object and its prototypes. The tokens may be a `Proxy` of the host, whose trap `get` expects only the
- * names of methods. So this reads descriptors, which does not call that trap.
+ * Searches the object and its prototypes. The tokens may be a `Proxy` of the application, whose trap `get` expects only
+ * the names of methods. So this reads descriptors, which does not call that trap.
  */
 function findLink(tokens: object | null): ExchangedLink | undefined {
   if (tokens === null) return undefined

@@ -1,4 +1,5 @@
-// Keeps a server from listening on an address that the internet can reach, unless the host asks for that by name.
+// Keeps a server from listening on an address that the internet can reach, unless the application asks for that by
+// name.
 
 import { lookup } from 'node:dns/promises'
 import type { AddressInfo, Server } from 'node:net'

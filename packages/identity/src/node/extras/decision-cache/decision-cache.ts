@@ -39,8 +39,8 @@ export interface DecisionCache<Decision> {
 interface CacheEntry<Decision> {
   readonly epoch: number
   /**
-   * Returns the decision. A function hides it, because `LRUCache` publishes its values on a diagnostics channel, and a
-   * host's decision may contain a secret.
+   * Returns the decision. A function hides it, because `LRUCache` publishes its values on a diagnostics channel, and an
+   * application's decision may contain a secret.
    */
   readonly read: () => Decision
   /** The decision is valid from `from` to `to`, inclusive. So it also becomes invalid if the clock is set back. */

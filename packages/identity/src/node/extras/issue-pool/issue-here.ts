@@ -36,7 +36,7 @@ export async function issueHere(authority: Authority, queue: IssueQueue): Promis
       const [share] = queue.take(1)
       const request = share?.batch.requests[share.from]
       if (share === undefined || request === undefined) break
-      // A signer of the host runs in the async context of the call that has asked for this certificate.
+      // A signer of the application runs in the async context of the call that has asked for this certificate.
       const result = await share.batch.caller.runInAsyncScope(resultOf, null, authority, request, share)
       settled.push([share, result])
     } while (settled.length < MOST_IN_TURN && performance.now() < turnEndsAt)

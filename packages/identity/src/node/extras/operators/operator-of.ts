@@ -34,7 +34,8 @@ export const operatorServerOptions = (identity: TlsIdentity): TlsOptions => ({
  *   the connection has closed. Destroy the socket after an error.
  */
 export function operatorOf(socket: TLSSocket, trust: OperatorTrust): OperatorIdentity {
-  // Other calls take limits such as `role` or `authorize`. This one ignores them, so it warns a host that gives one.
+  // Other calls take limits such as `role` or `authorize`. This one ignores them, so it warns an application that gives
+  // one.
   warnOfIgnored('operatorOf', trust, PEER_CHECKS, 'omit it, and check the result')
   const { roots, clusterId, now } = trust
   const certificate = certificateOf(socket)
