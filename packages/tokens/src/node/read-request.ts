@@ -1,7 +1,7 @@
 // Finds the key of a certificate request (RFC 2986). The application's CA reads the same input with a parser that we do
 // not know. So this reader accepts only input in which no parser can find another key.
 //
-// `count-request.ts` lets several requests for one key share one use of a token. A hidden second key would get a
+// `identify-request.ts` lets several requests for one key share one use of a token. A hidden second key would get a
 // certificate without a use of its own.
 import { decodeText } from '@leastwise/base'
 

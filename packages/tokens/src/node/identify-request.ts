@@ -17,7 +17,7 @@ import { readRequest } from './read-request.ts'
 const HASH_BYTES = 32
 const LONE_SURROGATE = /\p{Cs}/u
 
-interface CountedRequest {
+interface IdentifiedRequest {
   /** Whether the request claims to be the renewal of an expired machine. Anybody can claim that. */
   readonly isRenewal: boolean
   /** Returns the hash under which the use is recorded. `isRecorded` says which hashes have cost a use already. */
@@ -31,7 +31,7 @@ function decodeFirstBlock(csr: string | Uint8Array): Buffer {
 }
 
 /** Decides how a certificate request counts. Without one, each call is a new join, and so gets a random hash. */
-export function countRequest(csr: string | Uint8Array | undefined): CountedRequest {
+export function identifyRequest(csr: string | Uint8Array | undefined): IdentifiedRequest {
   // UTF-8 has the same bytes for all lone surrogates, so different texts would have one hash.
   if (csr === undefined || (typeof csr === 'string' && LONE_SURROGATE.test(csr))) {
     const hash = formatHex(systemRandom.bytes(HASH_BYTES))
