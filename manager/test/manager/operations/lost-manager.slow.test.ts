@@ -60,3 +60,17 @@ it('status, metrics and console warn of a manager that is gone, until it is back
   await first.nodes.evict(again.id)
   expect(lostCountOf(first)).toBe(0)
 })
+
+it('a manager that joins just after a root rotation does not take an idle one for lost', async () => {
+  const advance = controlClock()
+  const log = createEtcdSharedLog(memoryEtcd({ clock: { now: () => 0 } }).connect, null)
+  const first = closedAtEnd(await openManager({ directory: tempDir(), listen, log }))
+  await first.root.rotate({ exposed: true })
+  await first.root.rotated()
+
+  const { token } = await first.tokens.create({ role: 'manager' })
+  const second = closedAtEnd(await openManager({ directory: tempDir(), listen, log, managers: [first.address], token }))
+  await expect.poll(() => second.nodes.inspect(first.id).state, { timeout: 10_000 }).toBe('ready')
+  advance(10_000)
+  expect(lostCountOf(second)).toBe(0)
+})
