@@ -131,6 +131,17 @@ describe.each(['namespace', 'uid'])('a node under root at level %s', requires('r
     })
     expect(exit).toMatchObject({ code: 0, signal: null })
   })
+
+  it("returns a program's whole output beside another one, although a daemon keeps that output open", async () => {
+    const { inFunction } = await openCluster(level, {})
+    const signs = createDirectoryIn('/run', 0o777)
+    const daemon = `setsid sh -c 'touch ${signs}/daemon; exec sleep 600' & ${waitFor(`${signs}/daemon`)}`
+    const { code, stdout } = await inFunction(async (task) => {
+      void task.spawn('sh', ['-c', `touch ${signs}/up; exec sleep 600`])
+      return await task.spawn('sh', ['-c', `${waitFor(`${signs}/up`)}; ${daemon}; head -c 1000000 /dev/zero`])
+    })
+    expect([code, stdout.length]).toEqual([0, 1_000_000])
+  })
 })
 
 describe('an ephemeral node under root', requires('root', 'namespaces'), () => {
