@@ -39,6 +39,24 @@ describe('state.ts of examples/pure-cluster', () => {
     expect(await noteOf(await open(store))).toBe('kept')
   })
 
+  it('stores a change only once if the store writes and returns false', async () => {
+    const store = memoryRowStore()
+    const replace: RowStore['replace'] = (version, row) => store.replace(version, row).then(() => false)
+    const server = await open({ ...store, replace })
+    using _withoutPauses = vi.spyOn(Math, 'random').mockReturnValue(0)
+    const counting = server.commit((state) => (state['note'] = Number(state['note'] ?? 0) + 1))
+    await expect(counting).rejects.toThrow('has written the row')
+    expect(await noteOf(server)).toBe(1)
+  })
+
+  it('names the wrong method of a store at the first start', async () => {
+    const store = memoryRowStore()
+    const version = store.load as unknown as RowStore['version']
+    await expect(open({ ...store, version })).rejects.toThrow('`version` must return the text')
+    const replace: RowStore['replace'] = (_version, row) => store.replace(row.version, row)
+    await expect(open({ ...store, replace })).rejects.toThrow('`replace` has not written')
+  })
+
   it('gives up after 50 refused writes', async () => {
     const replace = vi.fn<RowStore['replace']>(async () => false)
     const store = memoryRowStore()
