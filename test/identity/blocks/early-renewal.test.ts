@@ -49,6 +49,12 @@ describe('a renewal between two polls', () => {
     expect(renewNow).not.toHaveBeenCalled()
   })
 
+  it('is left to the timer if the clock has jumped past the planned time, as a fake date does', async () => {
+    const { renewNow, endPollAt } = planRenewal({ dueAtS: 2500 })
+    await endPollAt(2501)
+    expect(renewNow).not.toHaveBeenCalled()
+  })
+
   it('fails no poll if it is refused', async () => {
     const { renewNow, endPollAt } = planRenewal({ dueAtS: 2500 })
     renewNow.mockRejectedValue(new Error('refused'))
