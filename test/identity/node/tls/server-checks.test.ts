@@ -34,6 +34,13 @@ it("a request with Node's default check, as got sends it, keeps its connection",
   expect(onHandshake).toHaveBeenCalledOnce()
 })
 
+it("false in place of a request's check is no check, and the agent's check still runs", async () => {
+  const { call, agentWith } = await startManager()
+  const check = vi.fn<ServerCheck>()
+  await call({ agent: agentWith({ checkServerIdentity: check }), checkServerIdentity: wrong(false) })
+  expect(check).toHaveBeenCalledOnce()
+})
+
 it.for(['maxSockets', 'maxTotalSockets'])(
   'a request that waits under %s gets its own call of a check',
   async (limit) => {

@@ -13,12 +13,14 @@ export type ServerCheck = (name: string, certificate: PeerCertificate) => Error 
 
 /**
  * Returns the check that a request brings. `got` passes Node's default check with each request. That one does not
- * count, because our check includes it.
+ * count, because our check includes it. `false`, as from `isPinned && check`, is no check either.
  */
-export const checkOfRequest = (request?: {
-  readonly checkServerIdentity?: ServerCheck | undefined
-}): ServerCheck | undefined =>
-  request?.checkServerIdentity === checkHostName ? undefined : request?.checkServerIdentity
+export function checkOfRequest(request?: {
+  readonly checkServerIdentity?: ServerCheck | false | undefined
+}): ServerCheck | undefined {
+  const check = request?.checkServerIdentity
+  return check === checkHostName || check === false ? undefined : check
+}
 
 /** Node takes each truthy result for the error of the connection, also `true` and a promise. */
 function runCheck(check: ServerCheck | undefined, name: string, certificate: PeerCertificate): Error | undefined {
