@@ -99,6 +99,17 @@ it('redisStore does not report a lost race for an append that ioredis may have s
 })
 
 it.each([
+  ['a list', ['localhost:6379']],
+  ['null', null],
+  ['a function without a result', () => undefined],
+  ['an asynchronous function', async () => await Promise.resolve([])],
+])('redisStore appends with a client whose member nodes is %s', async (_, nodes) => {
+  const client = { nodes, sendCommand: () => 0, call: vi.fn(() => 0).mockReturnValueOnce(1) }
+  const store = redisStore(client)
+  expect([await store.append('a', 1, record), await store.append('a', 1, record)]).toEqual([true, false])
+})
+
+it.each([
   ['client-error', 'MASTER', expect.stringContaining('may be stored')],
   ['topology-change', 'MASTER_CHANGE', expect.stringContaining('may be stored')],
   ['client-error', 'REPLICA', false],

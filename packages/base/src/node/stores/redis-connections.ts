@@ -31,9 +31,11 @@ function connectionOfSentinel(sentinel: ConnectedClient): unknown {
 /** Returns values that stay the same for as long as the client keeps its connections to the primaries. */
 function connectionsOf(client: ConnectedClient): readonly unknown[] {
   if (client.getMasterNode !== undefined) return [connectionOfSentinel(client)]
-  if (client.nodes === undefined) return [client.stream]
+  // In a wrapper or a mock, `nodes` may be something else.
+  const servers = typeof client.nodes === 'function' ? client.nodes('master') : undefined
+  if (!Array.isArray(servers)) return [client.stream]
   // The client of a server has no `stream` before its first command, so that client counts too.
-  return client.nodes('master').flatMap((server) => [server, server.stream])
+  return servers.flatMap((server: ConnectedClient) => [server, server.stream])
 }
 
 /** Returns a function that tells whether the client has lost a connection to a primary since this call. */
