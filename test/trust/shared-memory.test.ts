@@ -7,6 +7,7 @@ import { createPublisher, directorySource, systemTrust } from '@leastwise/trust/
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { mergeSeen } from '../../packages/trust/src/verify/merge-seen.ts'
 import { decodeSeen, encodeSeen } from '../../packages/trust/src/verify/seen.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 describe('processes that share the file of what a node has seen', () => {
@@ -97,6 +98,16 @@ describe('processes that share the file of what a node has seen', () => {
     })
     await expect(memory.save(Uint8Array.of(1))).rejects.toThrow('other processes keep writing')
   })
+})
+
+it('a file that can no longer be read is replaced', requires('POSIX'), async () => {
+  const file = join(tempDir(), 'seen')
+  const { memory } = systemTrust({ file })
+  await memory.load()
+  // Not even root can read a link to itself.
+  fs.symlinkSync(file, file)
+  await memory.save(Uint8Array.of(1))
+  expect(await memory.load()).toEqual(Uint8Array.of(1))
 })
 
 type State = readonly [root: number, onlineKey: string, timestamp: number, snapshot: number, timestampInForce: number]

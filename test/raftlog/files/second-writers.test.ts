@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
@@ -111,6 +111,19 @@ it('headFile warns if another process has replaced the file since the last load,
   expect(await file.load()).toEqual(bytesOf(2))
 })
 
+it.each([
+  ['has got another mode', (path: string) => chmodSync(path, 0o660)],
+  ['was removed', (path: string) => rmSync(path)],
+])('headFile gives no warning for a file that %s since the last load', async (_, change) => {
+  const [path, warnings] = [join(tempDir(), 'head'), collectWarnings('LEASTWISE_SECOND_WRITER')]
+  const file = headFile(path)
+  await file.save(bytesOf(1))
+  await file.load()
+  change(path)
+  await file.save(bytesOf(2))
+  expect([warnings(), await file.load()]).toEqual([[], bytesOf(2)])
+})
+
 it('counterAnchor names the process that has advanced between its reads of the counter and of the file', async () => {
   const [counter, file] = [fakeCounter(), headFile(join(tempDir(), 'head'))]
   const other = counted(counter, file)
@@ -128,7 +141,43 @@ it('headFile holds the whole content of one of its racing writers', async () => 
   expect(contents).toContainEqual(await headFile(path).load())
 })
 
+async function loadedStore() {
+  const path = join(tempDir(), 'keys')
+  const store = fileKeyStore(path)
+  await store.save(bytesOf(1), clearWrapper)
+  await store.load()
+  return { path, store }
+}
+
 describe('fileKeyStore', () => {
+  it('replaces its keys after a change of their mode, but not those of another', requires('POSIX'), async () => {
+    const { path, store } = await loadedStore()
+    chmodSync(path, 0o640)
+    await store.save(bytesOf(2), clearWrapper)
+    expect([statSync(path).mode & 0o777, await store.load()]).toEqual([0o600, bytesOf(2)])
+    await fileKeyStore(path).save(bytesOf(3), clearWrapper)
+    chmodSync(path, 0o640)
+    await expect(store.save(bytesOf(4), clearWrapper)).rejects.toThrowCode('LOG_BUSY')
+  })
+
+  it('replaces its keys if it can no longer read them, but not those of another', async () => {
+    const { path, store } = await loadedStore()
+    beforeEachCall('open', (opened) => {
+      if (opened === path) throw Object.assign(new Error('permission denied'), { code: 'EACCES' })
+    })
+    for (const value of [2, 3]) await store.save(bytesOf(value), clearWrapper)
+    expect(new Uint8Array(readFileSync(path))).toEqual(bytesOf(3))
+    await fileKeyStore(path).save(bytesOf(4), clearWrapper)
+    await expect(store.save(bytesOf(5), clearWrapper)).rejects.toThrowCode('LOG_BUSY')
+  })
+
+  it('replaces a file that is too large for a key ring', async () => {
+    const { path, store } = await loadedStore()
+    writeFileSync(path, new Uint8Array(20_000))
+    await store.save(bytesOf(2), clearWrapper)
+    expect(await store.load()).toEqual(bytesOf(2))
+  })
+
   it('reports no success if another process disturbs each attempt', async () => {
     const store = fileKeyStore(join(tempDir(), 'keys'))
     disturbEachWrite()

@@ -32,9 +32,11 @@ const failed = (cause: unknown): TrustError =>
 export const fileMemory = (path: string): TrustMemory => {
   /** The digest of the bytes of the last `load` or `save`. Before the first `load`, it replaces any. */
   let knownDigest: string | null = null
+  // A file that cannot be read is replaced, because it would stop the next start.
+  const readStored = async (): Promise<Uint8Array | null> => await readBounded(path, MAX_MEMORY_BYTES).catch(() => null)
   const tryToStore = async (bytes: Uint8Array): Promise<SharedFileOutcome> => {
     if (knownDigest === null) return await tryToReplaceSharedFile(path, bytes, async () => await Promise.resolve(true))
-    const stored = await readBounded(path, MAX_MEMORY_BYTES)
+    const stored = await readStored()
     const storedDigest = digestOf(stored)
     const merged = stored === null || storedDigest === knownDigest ? bytes : mergeSeen(stored, bytes)
     if (merged === null) {
@@ -43,7 +45,7 @@ export const fileMemory = (path: string): TrustMemory => {
       await syncDirectory(dirname(path))
       return 'replaced'
     }
-    const isUnchanged = async () => digestOf(await readBounded(path, MAX_MEMORY_BYTES)) === storedDigest
+    const isUnchanged = async () => digestOf(await readStored()) === storedDigest
     const outcome = await tryToReplaceSharedFile(path, merged, isUnchanged)
     // The next attempt merges with the new content.
     return outcome === 'refused' ? 'disturbed' : outcome

@@ -1,4 +1,4 @@
-import { readdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, readdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
   clearWrapper,
@@ -60,6 +60,20 @@ describe('an update of a key file names the other process, and keeps its change,
     await expect(slow.update(adding('slow'), clearWrapper)).rejects.toThrow(OTHER_PROCESS)
     expect(Object.keys((await slow.load(clearWrapper))!.companion)).toEqual(['other'])
   })
+})
+
+it.each([
+  ['gets another mode', (path: string) => chmodSync(path, 0o640)],
+  ['is damaged', (path: string) => writeFileSync(path, 'damaged')],
+])('an update replaces a key file that %s meanwhile', async (_, harm) => {
+  const path = join(tempDir(), 'node.key')
+  await using file = await openKeyFile(path)
+  await file.save(content, clearWrapper)
+  await file.update((found) => {
+    harm(path)
+    return adding('a')(found)
+  }, clearWrapper)
+  expect(await file.load(clearWrapper)).toEqual(adding('a')(content))
 })
 
 describe('a save of a key file', () => {

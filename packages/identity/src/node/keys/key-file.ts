@@ -166,9 +166,16 @@ async function readSealed(files: Files, path: string): Promise<(SealedKeyFile & 
   }
 }
 
+/** Whether another writer has replaced the file. A new mode or a damaged content does not count. */
 async function isChanged(files: Files, path: string, knownDigests: readonly string[]): Promise<boolean> {
-  const present = await readSealed(files, path)
-  return present !== null && !knownDigests.includes(present.digest)
+  const bytes = (await files.read(path, MAX_KEY_FILE_BYTES))?.bytes ?? null
+  if (bytes === null || knownDigests.includes(digestOf(bytes))) return false
+  try {
+    decodeKeyFile(bytes)
+    return true
+  } catch {
+    return false
+  }
 }
 
 async function decrypt(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileContent> {
@@ -270,7 +277,7 @@ export async function openKeyFile(
     return file === null ? null : await decrypt(file, wrapper)
   }
   const warnIfChanged = async (heldPath: string, digests: readonly string[]): Promise<boolean> => {
-    // A damaged file is replaced without a warning.
+    // A file that cannot be read is replaced without a warning.
     if (await isChanged(files, heldPath, digests).catch(() => false))
       warnOfSecondWriter(path, 'the key and the certificate that it has saved are lost')
     return true

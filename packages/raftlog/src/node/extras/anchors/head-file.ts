@@ -14,10 +14,12 @@ const OTHERS_WRITE = 0o022
 // Large enough for the file of `counterAnchor`: the counter value, the head and the MAC.
 const MAX_FILE_BYTES = 1024
 const ID_LENGTH = 16
+const MISSING_ID = 'none'
+const UNREADABLE_ID = 'unreadable'
 
 /** Returns a short digest of the content of an anchor's file. A missing file is null. */
 export const contentIdOf = (bytes: Uint8Array | null): string =>
-  bytes === null ? 'none' : hash('sha256', bytes).slice(0, ID_LENGTH)
+  bytes === null ? MISSING_ID : hash('sha256', bytes).slice(0, ID_LENGTH)
 
 /** Reads the file of an anchor. Returns null if it does not exist. */
 export async function readHead(path: string, maxBytes: number): Promise<Uint8Array | null> {
@@ -62,7 +64,7 @@ export function headWriter(
 export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadFile {
   checkString('path', path)
   // `save` also replaces a file that `load` refuses.
-  const readId = async (): Promise<string> => await readHead(path, maxBytes).then(contentIdOf, () => 'unreadable')
+  const readId = async (): Promise<string> => await readHead(path, maxBytes).then(contentIdOf, () => UNREADABLE_ID)
   const replace = headWriter(path, readId)
   /** The id of the content of the last `load`, until the next `save`. */
   let loadedId: string | null = null
@@ -79,7 +81,9 @@ export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadF
       loadedId = null
       if (formerId !== null) {
         if (await replace(bytes, formerId)) return
-        warnOfSecondWriter(path, 'the counter can pass the head, which stops the log with ROLLED_BACK')
+        // Another writer leaves a file that can be loaded.
+        if (![MISSING_ID, UNREADABLE_ID].includes(await readId()))
+          warnOfSecondWriter(path, 'the counter can pass the head, which stops the log with ROLLED_BACK')
       }
       // Each further round follows a write of another process.
       for (let isSaved = false; !isSaved; ) isSaved = await replace(bytes, await readId())
