@@ -14,11 +14,12 @@ function planRenewal({ plannedAtS = 0, dueAtS, attempts = 0 }: Plan) {
   let now = plannedAtS * SECOND_MS
   const renewNow = vi.fn(async () => await Promise.resolve())
   const clock = { now: () => now, sleep: async () => await Promise.resolve() }
-  const { onState, renewIfDueSoon } = createEarlyRenewal(clock, () => HOUR, renewNow)
-  onState({ nextRenewalAt: dueAtS && dueAtS * SECOND_MS, attempts, lastError: null, clockSkew: null })
+  const { onState, renewIfDueSoon } = createEarlyRenewal(clock, () => HOUR)
+  const nextRenewalAt = dueAtS === null ? null : dueAtS * SECOND_MS
+  onState({ nextRenewalAt, attempts, lastError: null, clockSkew: null })
   const endPollAt = async (seconds: number): Promise<void> => {
     now = seconds * SECOND_MS
-    await renewIfDueSoon()
+    await renewIfDueSoon(renewNow)
   }
   return { renewNow, endPollAt }
 }
