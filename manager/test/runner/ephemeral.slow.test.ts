@@ -85,7 +85,11 @@ describe.each(['namespace', 'uid'])('a node under root at level %s', requires('r
     expect(await print(`cat ${copy}`)).toMatch(level === 'uid' ? 'Permission denied' : 'No such file')
 
     await manager.services.apply({ name: 'shop', ...work, replicas: 1, command })
-    await until('the end of one copy', () => manager.tasks.list().some(({ state }) => state === 'shutdown'))
+    // The manager forgets a copy as soon as its node has reported the end.
+    await until(
+      'the end of one copy',
+      () => manager.tasks.list().filter(({ service }) => service === 'shop').length === 1,
+    )
     expect(existsSync(copy)).toBe(level === 'uid')
     await manager.services.remove('shop')
     await until('the removal of the file', () => !existsSync(copy))
