@@ -4,6 +4,7 @@ import { createSecureServer } from 'node:http2'
 import { Agent, type AgentOptions, createServer, get, type RequestOptions, type ServerOptions } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { type ConnectionOptions, connect, TLSSocket } from 'node:tls'
+import { format } from 'node:util'
 import type { Admission, Node, Refusal } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
 import type { DispatcherOptions } from '@leastwise/identity/node/parts'
@@ -51,6 +52,13 @@ async function ask(options: RequestOptions): Promise<string> {
   if (options.timeout !== undefined) request.on('timeout', () => request.destroy())
   return await once(request, 'response').then(async ([response]) => await text(response as IncomingMessage), failureOf)
 }
+
+it("a log of a service's server does not show the node's key", async () => {
+  const { server } = await serve()
+  const log = format('%o', server)
+  expect(log).toContain('BEGIN CERTIFICATE')
+  expect(log).not.toContain('PRIVATE KEY')
+})
 
 const CHACHA = 'ECDHE-ECDSA-CHACHA20-POLY1305'
 const OLD = { maxVersion: 'TLSv1.2' } as const

@@ -129,6 +129,10 @@ describe('an imported CA', () => {
     // A third one is in use already: by its key it would be taken for the second.
     const again = await manager.operate(['root', 'rotate', ...files('again', [next.certificate], next.privateKey)])
     expect(refusalCode(again)).toMatch(/^(AUTHORITY_UNFIT|ROTATION_TARGET_UNFIT)$/)
+    // After a leak, such a rotation would report success, and keep the leaked key.
+    const sameFiles = files('leaked', [next.certificate], next.privateKey)
+    const afterLeak = await manager.operate(['root', 'rotate', '--exposed', ...sameFiles])
+    expect(refusalCode(afterLeak)).toMatch(/^(AUTHORITY_UNFIT|ROTATION_TARGET_UNFIT)$/)
   })
 
   it("if the imported CA is an intermediate, nodes trust its root CA, and the state log holds the intermediate's key but no root key", async () => {
