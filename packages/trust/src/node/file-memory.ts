@@ -25,9 +25,10 @@ const failed = (cause: unknown): TrustError =>
  * user may write there.
  *
  * Several processes may share the file. If another one has stored newer metadata since the last `load`, `save` keeps
- * that metadata too. So a process with a lagging source cannot make the node forget a withdrawal.
+ * that metadata too. So a process with a lagging source cannot make the node forget a withdrawal. But `save`
+ * replaces a file that it cannot read, such as one that another user has written.
  *
- * @returns The store. Both of its methods reject with `STATE_FAILED` if the file cannot be accessed.
+ * @returns The store. It rejects with `STATE_FAILED` if `load` cannot read the file, or `save` cannot write it.
  */
 export const fileMemory = (path: string): TrustMemory => {
   /** The digest of the bytes of the last `load` or `save`. Before the first `load`, it replaces any. */
