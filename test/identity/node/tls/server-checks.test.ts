@@ -34,10 +34,10 @@ it("a request with Node's default check, as got sends it, keeps its connection",
   expect(onHandshake).toHaveBeenCalledOnce()
 })
 
-it("false in place of a request's check is no check, and the agent's check still runs", async () => {
+it.for([false, 0, ''])("%j in place of a request's check is none, and the agent's check still runs", async (none) => {
   const { call, agentWith } = await startManager()
   const check = vi.fn<ServerCheck>()
-  await call({ agent: agentWith({ checkServerIdentity: check }), checkServerIdentity: wrong(false) })
+  await call({ agent: agentWith({ checkServerIdentity: check }), checkServerIdentity: wrong(none) })
   expect(check).toHaveBeenCalledOnce()
 })
 

@@ -13,13 +13,14 @@ export type ServerCheck = (name: string, certificate: PeerCertificate) => Error 
 
 /**
  * Returns the check that a request brings. `got` passes Node's default check with each request. That one does not
- * count, because our check includes it. `false`, as from `isPinned && check`, is no check either.
+ * count, because our check includes it. A falsy value, as from `pin && check`, is no check either.
  */
 export function checkOfRequest(request?: {
-  readonly checkServerIdentity?: ServerCheck | false | undefined
+  readonly checkServerIdentity?: ServerCheck | undefined
 }): ServerCheck | undefined {
   const check = request?.checkServerIdentity
-  return check === checkHostName || check === false ? undefined : check
+  const isGiven = Boolean(check)
+  return check === checkHostName || !isGiven ? undefined : check
 }
 
 /** Node takes each truthy result for the error of the connection, also `true` and a promise. */
