@@ -102,6 +102,7 @@ it.each([
   ['a list', ['localhost:6379']],
   ['null', null],
   ['a function without a result', () => undefined],
+  ['a function that throws', () => JSON.parse('') as unknown],
   ['an asynchronous function', async () => await Promise.resolve([])],
 ])('redisStore appends with a client whose member nodes is %s', async (_, nodes) => {
   const client = { nodes, sendCommand: () => 0, call: vi.fn(() => 0).mockReturnValueOnce(1) }

@@ -28,14 +28,23 @@ function connectionOfSentinel(sentinel: ConnectedClient): unknown {
   return sentinelConnections.get(sentinel)
 }
 
+/** Returns undefined unless the client is a cluster. In a wrapper or a mock, `nodes` may be anything. */
+function primariesOf(client: ConnectedClient): readonly ConnectedClient[] | undefined {
+  try {
+    const servers = client.nodes?.('master')
+    return Array.isArray(servers) ? (servers as ConnectedClient[]) : undefined
+  } catch {
+    return undefined
+  }
+}
+
 /** Returns values that stay the same for as long as the client keeps its connections to the primaries. */
 function connectionsOf(client: ConnectedClient): readonly unknown[] {
   if (client.getMasterNode !== undefined) return [connectionOfSentinel(client)]
-  // In a wrapper or a mock, `nodes` may be something else.
-  const servers = typeof client.nodes === 'function' ? client.nodes('master') : undefined
-  if (!Array.isArray(servers)) return [client.stream]
+  const servers = primariesOf(client)
+  if (servers === undefined) return [client.stream]
   // The client of a server has no `stream` before its first command, so that client counts too.
-  return servers.flatMap((server: ConnectedClient) => [server, server.stream])
+  return servers.flatMap((server) => [server, server.stream])
 }
 
 /** Returns a function that tells whether the client has lost a connection to a primary since this call. */
