@@ -110,6 +110,25 @@ it('a file that can no longer be read is replaced', requires('POSIX'), async () 
   expect(await memory.load()).toEqual(Uint8Array.of(1))
 })
 
+it('a file is not replaced if the process lacks a descriptor to read it', async () => {
+  const file = join(tempDir(), 'seen')
+  const { memory } = systemTrust({ file })
+  await memory.load()
+  fs.writeFileSync(file, 'newer')
+  const realOpen = fs.promises.open
+  const open = vi.spyOn(fs.promises, 'open').mockImplementation(async (path, ...rest) => {
+    if (path === file) throw Object.assign(new Error('too many open files'), { code: 'EMFILE' })
+    return await realOpen(path, ...rest)
+  })
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    open.mockRestore()
+    syncBuiltinESMExports()
+  })
+  await expect(memory.save(Uint8Array.of(1))).rejects.toThrowCode('STATE_FAILED')
+  expect(readFileSync(file, 'utf8')).toBe('newer')
+})
+
 type State = readonly [root: number, onlineKey: string, timestamp: number, snapshot: number, timestampInForce: number]
 
 function stateWith([root, onlineKey, timestamp, snapshot, inForce]: State): Uint8Array {

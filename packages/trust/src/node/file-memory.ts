@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
 import { dirname } from 'node:path'
+import { errorCodeOf } from '@leastwise/base'
 import {
   repeatWhileDisturbed,
   type SharedFileOutcome,
@@ -14,6 +15,9 @@ import { readBounded } from './bounded-read.ts'
 
 /** This is too little if each file of a repository has its largest size. But a real repository has a few megabytes. */
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024
+
+/** After these errors of a read, the file may be whole, and have the newer metadata of another process. */
+const SHORTAGES: ReadonlySet<unknown> = /* @__PURE__ */ new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
 const digestOf = (bytes: Uint8Array | null): string => (bytes === null ? '' : hash('sha256', bytes))
 
@@ -34,7 +38,11 @@ export const fileMemory = (path: string): TrustMemory => {
   /** The digest of the bytes of the last `load` or `save`. Before the first `load`, it replaces any. */
   let knownDigest: string | null = null
   // A file that cannot be read is replaced, because it would stop the next start.
-  const readStored = async (): Promise<Uint8Array | null> => await readBounded(path, MAX_MEMORY_BYTES).catch(() => null)
+  const readStored = async (): Promise<Uint8Array | null> =>
+    await readBounded(path, MAX_MEMORY_BYTES).catch((error: unknown) => {
+      if (SHORTAGES.has(errorCodeOf(error))) throw error
+      return null
+    })
   const tryToStore = async (bytes: Uint8Array): Promise<SharedFileOutcome> => {
     if (knownDigest === null) return await tryToReplaceSharedFile(path, bytes, async () => await Promise.resolve(true))
     const stored = await readStored()
