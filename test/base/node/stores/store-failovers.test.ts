@@ -103,6 +103,7 @@ it.each([
   ['null', null],
   ['a function without a result', () => undefined],
   ['a function that throws', () => JSON.parse('') as unknown],
+  ['a function that rejects', async () => await Promise.reject(new Error('no cluster'))],
   ['an asynchronous function', async () => await Promise.resolve([])],
 ])('redisStore appends with a client whose member nodes is %s', async (_, nodes) => {
   const client = { nodes, sendCommand: () => 0, call: vi.fn(() => 0).mockReturnValueOnce(1) }

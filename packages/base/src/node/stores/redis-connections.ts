@@ -31,7 +31,9 @@ function connectionOfSentinel(sentinel: ConnectedClient): unknown {
 /** Returns undefined unless the client is a cluster. In a wrapper or a mock, `nodes` may be anything. */
 function primariesOf(client: ConnectedClient): readonly ConnectedClient[] | undefined {
   try {
-    const servers = client.nodes?.('master')
+    const servers: unknown = client.nodes?.('master')
+    // An unhandled rejection would end the process.
+    if (servers instanceof Promise) servers.catch(() => undefined)
     return Array.isArray(servers) ? (servers as ConnectedClient[]) : undefined
   } catch {
     return undefined
