@@ -110,14 +110,17 @@ it('a file that can no longer be read is replaced', requires('POSIX'), async () 
   expect(await memory.load()).toEqual(Uint8Array.of(1))
 })
 
-it('a file is not replaced if the process lacks a descriptor to read it', async () => {
+it.each([
+  ['a descriptor', Object.assign(new Error('too many open files'), { code: 'EMFILE' })],
+  ['memory', new RangeError('Array buffer allocation failed')],
+])('a file is not replaced if the process lacks %s to read it', async (_, shortage) => {
   const file = join(tempDir(), 'seen')
   const { memory } = systemTrust({ file })
   await memory.load()
   fs.writeFileSync(file, 'newer')
   const realOpen = fs.promises.open
   const open = vi.spyOn(fs.promises, 'open').mockImplementation(async (path, ...rest) => {
-    if (path === file) throw Object.assign(new Error('too many open files'), { code: 'EMFILE' })
+    if (path === file) throw shortage
     return await realOpen(path, ...rest)
   })
   syncBuiltinESMExports()

@@ -30,7 +30,8 @@ const failed = (cause: unknown): TrustError =>
  *
  * Several processes may share the file. If another one has stored newer metadata since the last `load`, `save` keeps
  * that metadata too. So a process with a lagging source cannot make the node forget a withdrawal. But `save`
- * replaces a file that it cannot read, such as one that another user has written.
+ * replaces a file that it cannot read, such as one that another user has written. If the process only lacks
+ * descriptors or memory for that read, `save` rejects.
  *
  * @returns The store. It rejects with `STATE_FAILED` if `load` cannot read the file, or `save` cannot write it.
  */
@@ -40,7 +41,8 @@ export const fileMemory = (path: string): TrustMemory => {
   // A file that cannot be read is replaced, because it would stop the next start.
   const readStored = async (): Promise<Uint8Array | null> =>
     await readBounded(path, MAX_MEMORY_BYTES).catch((error: unknown) => {
-      if (SHORTAGES.has(errorCodeOf(error))) throw error
+      // A `RangeError` comes from a buffer that cannot be allocated.
+      if (SHORTAGES.has(errorCodeOf(error)) || error instanceof RangeError) throw error
       return null
     })
   const tryToStore = async (bytes: Uint8Array): Promise<SharedFileOutcome> => {
