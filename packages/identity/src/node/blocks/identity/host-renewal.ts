@@ -17,7 +17,7 @@ import { openPrivateKey } from '../../keys/signer.ts'
 import { unreachable } from '../../streams/stream-tunnel.ts'
 import { leafOf, REQUEST_TIMEOUT_MS } from '../credentials.ts'
 import type { HostPair, IdentityFile } from './identity-file.ts'
-import { spacingClockOf } from './identity-renewal.ts'
+import { spacingClockOf } from './renewal-pauses.ts'
 
 /** Sends a certificate request to the CA, and returns the chain in PEM. */
 export type AskHost = (csr: string, signal: AbortSignal) => Promise<string>
