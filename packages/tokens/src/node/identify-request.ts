@@ -17,7 +17,7 @@ import { readRequest } from './read-request.ts'
 const HASH_BYTES = 32
 const LONE_SURROGATE = /\p{Cs}/u
 
-interface IdentifiedRequest {
+export interface IdentifiedRequest {
   /** Whether the request claims to be the renewal of an expired machine. Anybody can claim that. */
   readonly isRenewal: boolean
   /** Returns the hash under which the use is recorded. `isRecorded` says which hashes have cost a use already. */
