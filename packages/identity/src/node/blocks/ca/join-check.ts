@@ -28,7 +28,8 @@ export function createJoinCheck(request: GrantedJoin, givenCsr: X509Input | Csr,
   const { csr, nodeId } = request
   // `serveHttps` registers each of its joins, with the token and the CSR that it has redeemed.
   const join = joins.find(csr.publicKey, nodeId, request.tokenId)
-  // An application with its own transport registers none, so its arguments to `ca.sign` count instead.
+  // An application with its own transport registers none. Its join gets only the second condition, with the
+  // arguments of `ca.sign`.
   const tokenId = join?.tokenId ?? request.tokenId
   const csrText = join?.csrText ?? textAsGiven(givenCsr, csr)
   const check = (state: CaState): undefined => {
