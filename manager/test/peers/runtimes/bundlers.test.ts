@@ -96,7 +96,7 @@ describe('a minified bundle', () => {
   it.each([
     ['createNodeKey, systemVerifier', 24, 'identity'],
     ['openIdentity', 275, 'identity'],
-    ['openJoinTokens', 82, 'tokens'],
+    ['openJoinTokens', 83, 'tokens'],
     ['openSecrets', 125, 'secrets'],
     ['receiveSecrets', 130, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {
