@@ -1,4 +1,4 @@
-import { chmodSync, readdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
   clearWrapper,
@@ -64,6 +64,7 @@ describe('an update of a key file names the other process, and keeps its change,
 
 it.each([
   ['gets another mode', (path: string) => chmodSync(path, 0o640)],
+  ['is deleted', (path: string) => rmSync(path)],
   ['is damaged', (path: string) => writeFileSync(path, 'damaged')],
 ])('an update replaces a key file that %s meanwhile', async (_, harm) => {
   const path = join(tempDir(), 'node.key')
