@@ -11,7 +11,7 @@ import { openServerInStore, openWorkerInStore } from './identity-in-store.ts'
 import type { IdentityFile } from './identity-record.ts'
 
 // For two processes that use one identity by mistake: the test for that error, and the advice in its message.
-export { isStoreShared, ONE_PROCESS } from './identity-in-store.ts'
+export { isOtherWriterError, ONE_PROCESS } from './identity-in-store.ts'
 export type { HostPair, IdentityFile } from './identity-record.ts'
 
 /**

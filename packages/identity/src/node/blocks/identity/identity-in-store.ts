@@ -32,7 +32,7 @@ const sharedStoreError = (): IdentityError =>
   new IdentityError('ALREADY_RUNNING', `another process has replaced the identity in this store; ${ONE_PROCESS}`)
 
 /** Whether a write was refused because another process uses the same identity in the store. */
-export const isStoreShared = (error: unknown): boolean => errorCodeOf(error) === 'ALREADY_RUNNING'
+export const isOtherWriterError = (error: unknown): boolean => errorCodeOf(error) === 'ALREADY_RUNNING'
 
 async function openStoredIdentity(block: Block): Promise<StoredIdentity> {
   return await openBlockState<StoredFields, Partial<StoredFields>>(block, {

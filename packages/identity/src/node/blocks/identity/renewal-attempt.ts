@@ -9,7 +9,7 @@ import { evictionHitting } from '../../../eviction/eviction-set.ts'
 import { atTime } from '../../../helpers/duration.ts'
 import type { NextKey } from '../../keys/renewer.ts'
 import type { Credentials } from '../credentials.ts'
-import { isStoreShared, ONE_PROCESS } from './identity-file.ts'
+import { isOtherWriterError, ONE_PROCESS } from './identity-file.ts'
 import { type ChooseKey, createKeyChoice } from './renewal-key.ts'
 import { type RequestParts, requestAndStore } from './renewal-request.ts'
 
@@ -93,7 +93,7 @@ async function renewOrTakeOver(
     } catch (error) {
       // If the other process has written during the request, the next round begins with its certificate. Only an
       // identity in a store has `takeOver`.
-      const isOvertaken = file.takeOver !== undefined && isStoreShared(error)
+      const isOvertaken = file.takeOver !== undefined && isOtherWriterError(error)
       if (!isOvertaken || requestNumber === MAX_REQUESTS) throw error
     }
   }
