@@ -1,5 +1,6 @@
 import { type HeadStore, type HeadStoreParts, headStore } from './extras/anchors/head-store.ts'
-import { MAX_WRAPPERS, wrapperIdsOf } from './extras/key-wrappers/any-of.ts'
+import { wrapperIdsOf } from './extras/key-wrappers/any-of.ts'
+import { MAX_WRAPPERS } from './keys/any-of-format.ts'
 
 /** Former name of {@link HeadStore}. @deprecated Use the new name. */
 export type HeadKeeper = HeadStore

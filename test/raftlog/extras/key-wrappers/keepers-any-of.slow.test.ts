@@ -106,6 +106,9 @@ describe('anyOf', () => {
     await expect(anyOf([empty]).wrap(KEY)).rejects.toThrowCode('KEEPER_WRAPPING_TOO_LARGE')
     const full = await anyOf([padded('a', 2000), padded('b', 2082)]).wrap(KEY)
     expect(full).toHaveLength(4096)
+    await expect(anyOf([padded('a', 2000), padded('b', 2083)]).wrap(KEY)).rejects.toThrowCode(
+      'KEEPER_WRAPPING_TOO_LARGE',
+    )
   })
 
   it('requires one to eight wrappers, each with a lock and a valid id', () => {
@@ -140,6 +143,19 @@ describe('anyOf', () => {
     expect(wrapperIdsOf(new Uint8Array(4097))).toBeNull()
     const none = new Uint8Array([...Buffer.from('LWKA'), 1, 1, 1, 0x61, 0, 0])
     expect(wrapperIdsOf(none)).toBeNull()
+  })
+
+  it('reads only a list of one to eight wrapped keys, with at most 4096 bytes', () => {
+    const copyOf = (length: number) => [1, 0x61, length >> 8, length & 0xff, ...new Uint8Array(length)]
+    const listOf = (lengths: number[]) =>
+      new Uint8Array([...Buffer.from('LWKA'), 1, lengths.length, ...lengths.flatMap(copyOf)])
+    const ones = (count: number) => Array.from({ length: count }, () => 1)
+    expect(wrapperIdsOf(listOf([]))).toBeNull()
+    expect(wrapperIdsOf(listOf(ones(8)))).toHaveLength(8)
+    expect(wrapperIdsOf(listOf(ones(9)))).toBeNull()
+    expect(listOf([4086])).toHaveLength(4096)
+    expect(wrapperIdsOf(listOf([4086]))).toEqual(['a'])
+    expect(wrapperIdsOf(listOf([4087]))).toBeNull()
   })
 })
 
