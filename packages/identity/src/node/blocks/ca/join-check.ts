@@ -24,7 +24,7 @@ interface JoinCheck {
 const textAsGiven = (givenCsr: X509Input | Csr, csr: Csr): string | Uint8Array =>
   typeof givenCsr === 'string' || isBytes(givenCsr) ? givenCsr : csr.pem
 
-export function createJoinCheck(request: GrantedJoin, givenCsr: X509Input | Csr, joins: RunningJoins): JoinCheck {
+export function conditionsOfJoin(request: GrantedJoin, givenCsr: X509Input | Csr, joins: RunningJoins): JoinCheck {
   const { csr, nodeId } = request
   // `serveHttps` registers each of its joins, with the token and the CSR that it has redeemed.
   const join = joins.find(csr.publicKey, nodeId, request.tokenId)

@@ -4,9 +4,11 @@
 
 import { checkOptions, OPTION_TYPES } from '@leastwise/base'
 import type { ListWatch } from '@leastwise/base/node'
+import type { NodeId } from '../../../certificate/node-identity.ts'
 import { checkZone } from '../../../helpers/argument-checks.ts'
 import { nodeOf } from '../../../membership/membership-state.ts'
 import type { NodeRecord } from '../../../membership/node-record.ts'
+import type { CaState } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import { zoneOf } from './ca-nodes.ts'
 import type { CaOptions } from './ca-types.ts'
@@ -35,6 +37,15 @@ export function readTemporary({ temporary = { zones: [] } }: Pick<CaOptions, 'te
   checkLifetime(lifetimeMs)
   for (const zone of zones) checkZone('temporary.zones', zone)
   return { zones: new Set(zones), lifetimeMs, askedAt: new WeakMap() }
+}
+
+/**
+ * Notes that a node waits for the issuer. A temporary node loses its tasks when its certificate expires, and a slow
+ * issuer must not cause that. The note has no effect on other nodes.
+ */
+export function noteWaitForIssuer({ askedAt }: TemporaryZones, state: CaState, nodeId: NodeId): void {
+  const node = nodeOf(state.members, nodeId)
+  if (node !== null) askedAt.set(node, performance.now())
 }
 
 /** Returns the test for an expired temporary node. A node that a restored CA only lacks has not expired. */
