@@ -1,7 +1,7 @@
 // Follows the CA's eviction lists. Each list brings the CA's roots, and may show that the machine's certificate is
 // outdated, because its role or its root has changed. The machine then renews at once.
 //
-// A list can arrive at three times, and none of them loses a renewal:
+// Such a list can arrive at three times, and none of them loses a renewal:
 //
 // - No attempt is running. The list starts one.
 // - An attempt is running, and fails. The renewer repeats it after a pause.
