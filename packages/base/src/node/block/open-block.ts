@@ -2,7 +2,16 @@
 // its unlock key, runs its writes one at a time, and implements `lock` and `close`.
 
 import { join, resolve } from 'node:path'
-import { checkOption, checkOptions, OPTION_TYPES } from '../../arguments/argument-checks.ts'
+import { checkArgument, type Rules, readOptions } from '../../arguments/read-options.ts'
+import {
+  DIRECTORY,
+  FUNCTION,
+  OBJECT,
+  optional,
+  STRING_OR_BYTES,
+  UNLOCK_KEYS,
+  WHOLE_NUMBER,
+} from '../../arguments/rules.ts'
 import { createSerialQueue, type SerialQueue } from '../../async/serial-queue.ts'
 import type { ErrorClass } from '../../errors/coded-errors.ts'
 import type { Clock, KeyWrapper } from '../../ports.ts'
@@ -66,6 +75,16 @@ export const BLOCK_OPTION_TYPES = {
   clock: 'an object?',
   onEvent: 'a function?',
 } as const
+
+/** The rules of {@link BlockOptions}, for `readOptions`. */
+export const BLOCK_OPTIONS: Rules<WithStorage<BlockOptions>> = {
+  directory: optional(DIRECTORY),
+  store: optional({ ...OBJECT, expected: 'an object from leastwise/stores (give a path as the option directory)' }),
+  unlockKey: optional(UNLOCK_KEYS),
+  waitForDirectoryMs: optional(WHOLE_NUMBER),
+  clock: optional(OBJECT),
+  onEvent: optional(FUNCTION),
+}
 
 /** The methods that the results of `openCa`, `openJoinTokens` and `openIdentity` share. */
 export interface BlockMethods extends AsyncDisposable {
@@ -168,7 +187,7 @@ async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, 
   const { store, waitForDirectoryMs } = options
   if (store !== undefined) {
     for (const method of ['read', 'append'] as const)
-      checkOption(CALLS[name], `store.${method}`, store[method], 'a function', OPTION_TYPES)
+      checkArgument(CALLS[name], `store.${method}`, store[method], FUNCTION)
     const nothing = (): void => undefined
     return {
       // `directory` is only a label for messages here.
@@ -302,8 +321,8 @@ function createMethods(
     }
     const lock: BlockMethods['lock'] = async (given) => {
       checkOpen()
-      checkOptions('lock', given, { unlockKey: 'a string or bytes' }, OPTION_TYPES)
-      const next = wrapperFor(given.unlockKey, name, Refusal)
+      const { unlockKey } = readOptions('lock', given, { unlockKey: STRING_OR_BYTES })
+      const next = wrapperFor(unlockKey, name, Refusal)
       const change = async (): Promise<void> => {
         await rewrap(next)
         wrappers.current = next
@@ -327,7 +346,7 @@ export async function openBlock<Opened>(
   open: (block: Block) => Promise<Opened>,
 ): Promise<Opened> {
   const { unlockKey, onEvent, store = null, clock = systemClock } = options
-  if (store === null) checkOption(CALLS[name], 'directory', options.directory, 'the path of a directory', OPTION_TYPES)
+  if (store === null) checkArgument(CALLS[name], 'directory', options.directory, DIRECTORY)
   else if (options.directory !== undefined) throw new TypeError(`${CALLS[name]}: give directory or store, and not both`)
   if (unlockKey === undefined && 'unlockKey' in options)
     emitWarning(`unlockKey is undefined, so a new state in ${options.directory ?? 'the store'} is not locked`)
