@@ -3,7 +3,8 @@ import { readOptions } from '../../../packages/base/src/arguments/read-options.t
 import { limit, optional, STRING, WHOLE_NUMBER } from '../../../packages/base/src/arguments/rules.ts'
 
 const RULES = { name: STRING, count: optional(WHOLE_NUMBER), zone: limit(STRING) }
-const read = (options: object) => readOptions<Record<string, unknown>>('call', options as never, RULES, ['now'])
+type Options = { name: string; count?: number; zone?: string }
+const read = (options: object) => readOptions('call', options as Options, RULES, ['now'])
 
 describe('readOptions', () => {
   afterEach(() => {
@@ -39,12 +40,12 @@ describe('readOptions', () => {
   })
 
   it('takes the options that a class or another object supplies', () => {
-    class Options {
+    class Settings {
       get zone() {
         return 'pay'
       }
     }
-    expect(read(Object.assign(new Options(), { name: 'a' })).zone).toBe('pay')
+    expect(read(Object.assign(new Settings(), { name: 'a' })).zone).toBe('pay')
     expect(read(Object.create({ name: 'a' })).name).toBe('a')
   })
 
@@ -60,7 +61,7 @@ describe('readOptions', () => {
 
   it('ignores what each object inherits from a polluted Object.prototype', () => {
     Object.assign(Object.prototype, { zone: 'pay', isAdmin: true })
-    const { zone, isAdmin } = read({ name: 'a' })
+    const { zone, isAdmin } = read({ name: 'a' }) as Options & { isAdmin?: boolean }
     const own = read({ name: 'a', zone: 'pay' }).zone
     expect([zone, isAdmin, own]).toEqual([undefined, undefined, 'pay'])
   })
