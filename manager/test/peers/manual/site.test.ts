@@ -34,6 +34,12 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     await browser?.close()
   })
 
+  /** TypeDoc hides a page until its script has run, and hidden text has no size. */
+  async function show(url: string): Promise<void> {
+    await page.goto(url)
+    await page.locator('.col-content').waitFor()
+  }
+
   it('has a file for each link, and embeds nothing from another host', () => {
     const broken = [...pages].flatMap(([file, html]) =>
       [...html.matchAll(/<(\w+)[^<>]* (?:href|src)="([^"]+)"/g)]
@@ -48,7 +54,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
   })
 
   it('draws a diagram, and understands all others', async () => {
-    await page.goto(urlOf('index.html'))
+    await show(urlOf('index.html'))
     await page.locator('.mermaid svg').waitFor()
 
     // Loading Mermaid takes a second, so this one page parses the diagrams of all pages.
@@ -63,7 +69,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
 
   /** Types a query on a page, and returns the paths of the results. */
   async function search(start: string, query: string): Promise<readonly string[]> {
-    await page.goto(urlOf(start))
+    await show(urlOf(start))
     await page.locator('#tsd-search-trigger').click()
     await page.locator('#tsd-search-input').fill(query)
     await page.locator('#tsd-search-results a, #tsd-search-status:not(:empty)').first().waitFor()
@@ -129,7 +135,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
   })
 
   it("folds a guide's setup, and shows its code after a click", async () => {
-    await page.goto(urlOf('docs/blocks/nodes.html'))
+    await show(urlOf('docs/blocks/nodes.html'))
     const setup = page.locator('.col-content details pre')
     await page.locator('.col-content summary').waitFor()
     expect(await setup.isVisible()).toBe(false)
@@ -139,7 +145,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
 
   it('clips no code and no table at a width of 1,280 pixels', async () => {
     await page.setViewportSize({ width: 1280, height: 800 })
-    await page.goto(urlOf('docs/README.html'))
+    await show(urlOf('docs/README.html'))
     // All pages have the same frame, so one page lays out the content of each.
     const clipped = await page.evaluate(`${JSON.stringify([...pages])}.flatMap(([file, html]) => {
       const content = new DOMParser().parseFromString(html, 'text/html').querySelector('.col-content')
@@ -154,7 +160,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
 
   it.each([1280, 375])('breaks no import path inside a word at a width of %i pixels', async (width) => {
     await page.setViewportSize({ width, height: 800 })
-    await page.goto(urlOf('index.html'))
+    await show(urlOf('index.html'))
     // For each word of each path, the number of lines that it takes.
     const lineCounts = await page.evaluate<number[]>(`[...document.querySelectorAll('code.path')]
       .flatMap((path) => [...path.childNodes].filter((node) => node.nodeType === Node.TEXT_NODE))
