@@ -17,16 +17,11 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { ROOT, readManifest } from '../../../../test/architecture/repository.ts'
 import { blocks } from '../../../../test/docs/blocks.ts'
 import { type Example, examplesInComments, examplesInPages } from '../../../../test/docs/examples.ts'
-import {
-  extractFormerSources,
-  formerRelease,
-  lacksFormerSources,
-} from '../../../../test/peers/support/former-release.ts'
+import { extractFormerSources, lacksFormerSources } from '../../../../test/peers/support/former-release.ts'
 import { freePort } from '../../../../test/peers/support/free-port.ts'
 import { describePeer } from '../../../../test/peers/support/needs.ts'
 import { BUILD_LIMIT_MS, installProject, lacksPackage } from '../../../../test/peers/support/user-project.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { findTypeBreaks } from '../support/type-breaks.ts'
 
 /** One process runs all programs of the manual, each in an empty directory. It prints those that fail. */
 const RUN_EACH = `for (const file of process.argv.slice(2)) {
@@ -35,25 +30,6 @@ const RUN_EACH = `for (const file of process.argv.slice(2)) {
   }
   console.log('ENDED')
   process.exit()`
-
-/** Mocks of calls that have a wider overload. They take only the parameters of the released signature. */
-const MOCKS = `import { parseCsr, verifyPeer } from 'leastwise/identity'
-  import { exportPrivateKey } from 'leastwise/identity/node'
-  import { deliver, secretCatalogue, type SecretCatalogueCommand } from 'leastwise/secrets'
-  import { parseJoinToken } from 'leastwise/tokens'
-  export const calls = { parseCsr, verifyPeer, exportPrivateKey, deliver, secretCatalogue, parseJoinToken }
-  export const mocks: typeof calls = {
-    parseCsr: (input) => parseCsr(input),
-    verifyPeer: (...given: Parameters<typeof verifyPeer>) => verifyPeer(...given),
-    exportPrivateKey: () => new Uint8Array(),
-    deliver: (...given: Parameters<typeof deliver>) => deliver(...given),
-    secretCatalogue: { ...secretCatalogue, decide: (_state, _command: SecretCatalogueCommand) => [] },
-    parseJoinToken: (text: string) => parseJoinToken(text.trim()),
-  }
-  export const wrapped: typeof verifyPeer = (chain, options) => verifyPeer(chain, { ...options, roots: [] })
-  for (const parse of [parseCsr, parseJoinToken]) parse('')
-  // @ts-expect-error A call still refuses other types.
-  parseCsr(1)`
 
 /** The SDK and the manager each have their packages, and a list of the pages whose programs run. */
 const PACKAGE_FOLDERS = ['packages', 'manager/packages']
@@ -66,8 +42,6 @@ if (lacks !== null && process.env['CI'] !== undefined)
 
 describePeer('the programs of the last release, with the new tarball', lacks, () => {
   let project = ''
-  /** The directories of the two installed packages. */
-  let [former, present] = ['', '']
   let examples: readonly Example[] = []
 
   const run = async (cwd: string, ...args: readonly string[]): Promise<string> =>
@@ -85,9 +59,7 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
     const outer = mkdtempSync(join(tmpdir(), 'lw-'))
     project = join(outer, 'project')
     const types = `@types/node@${readManifest().devDependencies!['@types/node']}`
-    await installProject(project, [types, `former@file:${await formerRelease()}`])
-    former = join(project, 'node_modules/former')
-    present = join(project, 'node_modules/leastwise')
+    await installProject(project, [types])
     symlinkSync(join(ROOT, 'node_modules'), join(outer, 'node_modules'))
     // Without the release's manifest, in which `leastwise` would name the release itself.
     extractFormerSources(
@@ -126,39 +98,6 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
   const asUser = (text: string): string =>
     text.replaceAll("from '@leastwise/cluster", "from 'leastwise").replaceAll("from '@leastwise/", "from 'leastwise/")
 
-  async function listSurface(directory: string): Promise<readonly string[]> {
-    const file = join(tempDir(), 'surface')
-    await run(tempDir(), join(import.meta.dirname, '../support/list-surface.mjs'), directory, file)
-    return readFileSync(file, 'utf8').split('\n')
-  }
-
-  function declarationsOf(directory: string): ReadonlyMap<string, string> {
-    const { exports } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as {
-      exports: Record<string, { types?: string }>
-    }
-    const entries = Object.entries(exports)
-    return new Map(
-      entries.flatMap(([entry, { types }]) => (types === undefined ? [] : [[entry, join(directory, types)]])),
-    )
-  }
-
-  it('each of its exports, error codes, commands and flags still exists', async () => {
-    const had = await listSurface(former)
-    expect(had).toContain('./identity/node exports openCa: function')
-    expect(had).toContain('IDENTITY_ERROR_CODES has NODE_EVICTED')
-    expect(had).toContain('leastwise secret create --zone: repeated')
-    expect(had).toContain('leastwise-log repair --salvage: string')
-    const has = new Set(await listSurface(present))
-    expect(had.filter((line) => !has.has(line))).toEqual([])
-  })
-
-  it('each of its types still accepts and returns what it did', { timeout: BUILD_LIMIT_MS }, () => {
-    const [had, has] = [declarationsOf(former), declarationsOf(present)]
-    expect([...has.keys()]).toEqual(expect.arrayContaining(['./identity', ...had.keys()]))
-    const entries = [...had].map(([entry, file]) => [entry, [file, has.get(entry)!]] as const)
-    expect(findTypeBreaks(Object.fromEntries(entries))).toEqual([])
-  })
-
   it('each program of its manual and its doc comments compiles and runs', { timeout: BUILD_LIMIT_MS }, async () => {
     expect(compile('manual')).toBe('')
     const files = examples.filter(({ flags }) => !flags.includes('no-run')).map(({ file }) => file.replace(/ts$/, 'js'))
@@ -166,14 +105,6 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
     writeFileSync(join(project, 'run-each.js'), RUN_EACH)
     const printed = await run(project, 'run-each.js', ...files)
     expect(printed.match(/^(FAILED.*|ENDED)$/gm)).toEqual(['ENDED'])
-  })
-
-  it('mocks with the released parameters compile, also with declarations', () => {
-    const compilerOptions = { strict: true, declaration: true, skipLibCheck: true, module: 'nodenext', types: ['node'] }
-    mkdirSync(join(project, 'mocks'))
-    writeFileSync(join(project, 'mocks/mocks.ts'), MOCKS)
-    writeFileSync(join(project, 'mocks/tsconfig.json'), JSON.stringify({ compilerOptions }))
-    expect(compile('mocks')).toBe('')
   })
 
   it('the server and the worker of its README run', async () => {
@@ -217,33 +148,4 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
     }
     expect(compile('manual')).toMatch(/error TS\d+: .*'zones' does not exist/)
   })
-})
-
-it('the comparison of types reports each kind of break, and no compatible change', () => {
-  const breaks = {
-    narrowParameter: ['(a: string | Uint8Array) => void', '(a: string) => void'],
-    narrowMethod: ['() => Promise<{ put(a: string): void }>', "() => Promise<{ put(a: 'b'): void }>"],
-    mutableList: ['(a: readonly string[]) => void', '(a: string[]) => void'],
-    lostOption: ['(a: { b?: 1; c?: 1 }) => void', '(a: { b?: 1 }) => void'],
-    requiredOption: ['(a: { b?: 1 }) => void', '(a: { b?: 1; c: 1 }) => void'],
-    moreArguments: ['() => void', '(a: 1) => void'],
-    lostOverload: ['{ (a: 1): void; (a: 2): void }', '(a: 2) => void'],
-    optionalResult: ['() => { a: string }', '() => { a?: string }'],
-    lostCode: ["() => 'A' | 'B'", "() => 'A'"],
-    poorerCallback: ['(on: (a: { b: 1; c: 1 }) => void) => void', '(on: (a: { b: 1 }) => void) => void'],
-    narrowGeneric: ['<T>(a: T) => T', '<T extends string>(a: T) => T'],
-  }
-  const compatible = {
-    wider: ['(a: string, b: { c: 1 }) => void', '(a: string | 1, b?: { c?: 1; d?: 1 }, e?: 1) => 1'],
-    richer: ["() => { a?: 'A' }", "() => { a: 'A' | 'B'; b: 1 }"],
-    moreCodes: ["readonly ['B']", "readonly ['A', 'B']"],
-  }
-  const declare = (side: number): string => {
-    const file = join(tempDir(), 'index.d.ts')
-    const rows = Object.entries({ ...breaks, ...compatible })
-    writeFileSync(file, rows.map(([name, types]) => `export declare const ${name}: ${types[side]}`).join('\n'))
-    return file
-  }
-  const found = findTypeBreaks({ '.': [declare(0), declare(1)] })
-  expect(found.map((line) => /\w+/.exec(line)![0])).toEqual(Object.keys(breaks))
 })

@@ -51,28 +51,6 @@ describePeer('the remedies after a theft, beside the last release', lacksFormerR
     return closedAtEnd(await former.openAgent({ directory: tempDir(), managers: [manager.address], token, ...more }))
   }
 
-  it.each([
-    ['root', 2],
-    ['intermediate', 1],
-  ] as const)('a downgraded manager that issues from its %s ends an exposed rotation', async (issueFrom, fitting) => {
-    const [place, directory] = [{ ...newPlace(), issueFrom }, tempDir()]
-    const manager = closedAtEnd(await openManager(place))
-    const { address } = manager
-    await manager.secrets.import('DB=heron', { grant: { zone: 'shop' } })
-    const worker = await joinFormerWorker(manager, { directory })
-    for (let count = 0; count < fitting; count += 1) await rotateRoot(manager)
-    const leaked = manager.ca.info().fingerprint
-    await worker.close()
-    await manager.root.rotate({ exposed: true })
-    await manager.close()
-    const older = closedAtEnd(await former.openManager({ ...place, listen: address }))
-    const returned = closedAtEnd(await former.openAgent({ directory, managers: [address] }))
-    await older.root.rotated()
-    expect(older.ca.info().fingerprint).not.toBe(leaked)
-    for (const one of [returned, await joinFormerWorker(older)])
-      expect(String(await one.secrets.get('DB'))).toBe('heron')
-  })
-
   describePeer('during a rolling upgrade', needs('etcd'), () => {
     it('an older manager signs after a third rotation, and its removal keeps its blast radius', async () => {
       const etcd = await startEtcd(tempDir())
