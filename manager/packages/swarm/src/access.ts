@@ -88,7 +88,7 @@ export const callerKey: ContextKey<PeerIdentity | null> = createContextKey<PeerI
 export function checkAccess(method: string, caller: PeerIdentity | null, rules: AccessRules): void {
   const { authorize, authorizeRenewal = authorize } = rules
   const access = Object.hasOwn(ACCESS_TABLE, method) ? ACCESS_TABLE[method] : []
-  if (caller !== null) runAuthorizer(RENEWAL_METHODS.has(method) ? authorizeRenewal : authorize, caller)
+  if (caller !== null) runAuthorizer(RENEWAL_METHODS.has(method) ? authorizeRenewal : authorize, caller, IdentityError)
   if (access === 'anonymous') return
   if (caller === null)
     throw new SwarmError('CALLER_ANONYMOUS', `${method} needs a client certificate, join the cluster first`)
@@ -214,7 +214,7 @@ export function requireCaller(context: HandlerContext): PeerIdentity {
 /** Whether the host's authorizer accepts the peer. */
 export const isAuthorized = (authorize: Authorizer, peer: PeerIdentity): boolean => {
   try {
-    runAuthorizer(authorize, peer)
+    runAuthorizer(authorize, peer, IdentityError)
     return true
   } catch {
     return false

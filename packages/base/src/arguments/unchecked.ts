@@ -1,8 +1,5 @@
 // An application can believe in a check that does not happen. A correct program may look the same, so these only warn.
 
-import { isError, isThenable } from '../realms.ts'
-import { isYes } from './argument-checks.ts'
-
 interface Runtime {
   readonly process: { readonly emitWarning: (message: string, options: { readonly code: string }) => void }
   readonly console: { readonly warn: (message: string) => void }
@@ -56,31 +53,4 @@ export function warnOfExtraArgument(call: string, argument: unknown, remedy: str
   if (typeof argument === 'string' || typeof argument === 'function')
     warnUnchecked(`${call} ignores its last argument; ${remedy}`)
   else if (argument !== undefined) warnOfIgnored(call, argument, PEER_CHECKS, remedy)
-}
-
-/**
- * Reads the answer of an application's check of a signature. A KMS answers with an object, also for an invalid
- * signature.
- */
-export function isVerified(answer: unknown, name = 'the verifier'): boolean {
-  const verified = isYes(name, answer)
-  if (verified && typeof answer === 'object')
-    warnUnchecked(`${name} returned an object, which counts as a valid signature; return a boolean`)
-  return verified
-}
-
-/** Takes the result of an authorizer, which refuses by throwing. A returned error is thrown. */
-export function checkAuthorizerResult(result: unknown): void {
-  if (result === undefined) return
-  if (isError(result)) throw result
-  const type = isThenable(result) ? 'promise' : result === null ? 'null' : typeof result
-  if (type === 'boolean' || type === 'function' || type === 'promise' || type === 'null')
-    warnUnchecked(
-      `a check of a peer returned a ${type}, which admits the peer; return nothing, and throw synchronously to refuse`,
-    )
-}
-
-/** Calls an application's authorizer, and throws its refusal. */
-export function runAuthorizer<Peer>(authorize: (peer: Peer) => unknown, peer: Peer): void {
-  checkAuthorizerResult(authorize(peer))
 }
