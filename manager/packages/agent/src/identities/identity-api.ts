@@ -37,15 +37,15 @@ export interface ServiceIdentity {
   /**
    * Returns the given TLS options, together with `cert` and `key` in PEM. These two are getters, so a client that reads
    * them for each connection follows the renewals. They are empty while the grant is revoked, and after the node has
-   * ended.
+   * ended. `key` is a `Buffer` that hides itself from logs and JSON, so call `key.toString()` for its text.
    *
-   * Node does not check the server of a kept connection or a resumed session. So give an HTTPS request `agent: false`.
+   * Node does not check the server of a kept connection. So give an HTTPS request `agent: false`.
    *
    * @throws the errors of `jwt`, if the service has no valid certificate.
    */
   readonly tls: <Options extends object = object>(
     options?: Options,
-  ) => Options & { readonly cert: string; readonly key: string }
+  ) => Options & { readonly cert: string; readonly key: Buffer | '' }
   /**
    * Yields the certificate, its key and the bundle: at once, and after each change. Use it for servers, and for clients
    * that copy their options. It ends when the signal aborts or the node ends.

@@ -91,7 +91,6 @@ function createServiceIdentity(parts: IdentityParts, name: CredentialName, spiff
       return (await cache.best({ ...name, audience })).text
     },
     tls: <Options extends object>(options: Options = {} as Options) => {
-      checkArgument('identity.tls', 'options', options, 'an object')
       line.closed.throwIfAborted()
       if (cache.valid(name) === null) throw cache.isGranted(name) ? unreachableError() : notGrantedError(name)
       return withCurrentCertificate(options, () => {

@@ -1,7 +1,7 @@
 // Accepts certificates in each form that an application may have, and gives Node's TLS the one form that it reads
 // correctly.
 
-import { decodeText, warnUnchecked } from '@leastwise/base'
+import { decodeText, wrongArgument } from '@leastwise/base'
 import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '../../pem/pem-file.ts'
 import type { GivenKey } from '../keys/given-key.ts'
 
@@ -39,11 +39,13 @@ export function pemForTls(certificates: CertificatesInput): string {
   }
 }
 
+const CERTIFICATE_BLOCK = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]+-----END /
+
 /**
- * Warns of a value without a certificate, such as the path of a file. TLS would accept that value, and each handshake
- * would then fail with an error that hides the cause.
+ * Throws for a value without a certificate, such as the path of a file or an unset variable. TLS would accept that
+ * value. It would then trust the public CAs, or fail each handshake with an error that hides the cause.
  */
-export function warnIfNoPem(name: string, pem: unknown): void {
-  if (!String(pem).includes('CERTIFICATE-----'))
-    warnUnchecked(`${name} of the TLS options has no certificate; give the content of its PEM file`)
+export function checkHasCertificate(name: string, pem: unknown): void {
+  if (typeof pem !== 'string') throw wrongArgument(name, 'certificates in PEM', pem)
+  if (!CERTIFICATE_BLOCK.test(pem)) throw new TypeError(`${name} has no certificate; give the content of its PEM file`)
 }

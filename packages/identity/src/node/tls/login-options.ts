@@ -1,11 +1,37 @@
 // TLS options with which a database driver logs in by the identity's certificate, also after a renewal.
 
-type Part = 'cert' | 'key'
+import { checkArgument, checkAwaited, isBytes, OBJECT } from '@leastwise/base'
+import { hiddenKey } from './hidden-key.ts'
+import { allChecks, checkOfRequest } from './server-checks.ts'
+
+interface CurrentCertificate {
+  readonly cert: string
+  readonly key: Buffer | ''
+}
+
+type Part = keyof CurrentCertificate
+
+const ENUMERABLE_FIELD = { enumerable: true, configurable: true }
+
+/** A clone of the options has a copy of the key's bytes. */
+const isSamePem = (value: unknown, current: Buffer | string): boolean =>
+  value === current || (isBytes(value) && typeof current !== 'string' && current.equals(value))
+
+/** Returns the fields of the application's options, with getters as getters, and with two safe defaults. */
+function fieldsOf(options: object): PropertyDescriptorMap {
+  const fieldWith = (value: unknown): PropertyDescriptor => ({ ...ENUMERABLE_FIELD, value, writable: true })
+  // Node does not check the server of a resumed session. This field overrides the session that an agent has cached.
+  // `maxCachedSessions` is not added, because some drivers refuse that name.
+  const fields = { session: fieldWith(undefined), ...Object.getOwnPropertyDescriptors(options) }
+  const check = checkOfRequest(options)
+  // Node would accept the server if that check returns `false`.
+  return check === undefined ? fields : { ...fields, checkServerIdentity: fieldWith(allChecks(check)) }
+}
 
 /**
  * Copies TLS options, and adds `cert` and `key` as getters. A database driver keeps one object of options, and reads it
- * for each connection, so it follows each renewal. The checks of the server stay those of Node, which
- * skips them for a resumed session. No option against that is added, because some libraries refuse unknown names.
+ * for each connection, so it follows each renewal. The checks of the server stay those of Node. The names of the options
+ * are not checked, because each driver has its own.
  *
  * Knex and Sequelize clone their options with lodash, which assigns each value to a new object of the same prototype.
  * The setters of that prototype give such a clone the getters too. Its `constructor` lets lodash merge it as plain data.
@@ -16,15 +42,21 @@ type Part = 'cert' | 'key'
 export function withCurrentCertificate<Options extends object>(
   options: Options,
   current: () => { readonly cert?: unknown; readonly key?: unknown } | null,
-): Options & Readonly<Record<Part, string>> {
-  const enumerableField = { enumerable: true, configurable: true }
-  const read = (part: Part): unknown => current()?.[part] ?? ''
-  const getterOf = (part: Part): PropertyDescriptor => ({ ...enumerableField, get: () => read(part) })
+): CurrentCertificate & Options {
+  checkArgument('identity.tls', 'options', options, OBJECT)
+  checkAwaited('identity.tls: options', options)
+  const read = (part: Part): Buffer | string => {
+    const pem = String(current()?.[part] ?? '')
+    // Node throws for an empty buffer, and takes an empty string for no key.
+    return part === 'key' && pem !== '' ? hiddenKey(pem) : pem
+  }
+  const getterOf = (part: Part): PropertyDescriptor => ({ ...ENUMERABLE_FIELD, get: () => read(part) })
   const setterOf = (part: Part): PropertyDescriptor => ({
     set(this: object, value: unknown) {
       // A clone that gets the current value becomes live too. Any other value is the program's own, and stays fixed.
-      const descriptor =
-        value === read(part) ? { ...getterOf(part), ...setterOf(part) } : { ...enumerableField, value, writable: true }
+      const descriptor = isSamePem(value, read(part))
+        ? { ...getterOf(part), ...setterOf(part) }
+        : { ...ENUMERABLE_FIELD, value, writable: true }
       Object.defineProperty(this, part, descriptor)
     },
   })
@@ -32,6 +64,6 @@ export function withCurrentCertificate<Options extends object>(
     {},
     { constructor: { value: Object, writable: true }, cert: setterOf('cert'), key: setterOf('key') },
   )
-  const properties = { ...Object.getOwnPropertyDescriptors(options), cert: getterOf('cert'), key: getterOf('key') }
-  return Object.create(prototype, properties) as Options & Record<Part, string>
+  const properties = { ...fieldsOf(options), cert: getterOf('cert'), key: getterOf('key') }
+  return Object.create(prototype, properties) as CurrentCertificate & Options
 }

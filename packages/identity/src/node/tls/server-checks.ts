@@ -3,7 +3,7 @@
 
 import type { Agent, RequestOptions } from 'node:https'
 import { checkServerIdentity as checkHostName, type PeerCertificate } from 'node:tls'
-import { asError, isPromise } from '@leastwise/base'
+import { asError, isError, isPromise } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import { expectedName } from './manager-check.ts'
 import { changeRequestOptions } from './private-fields.ts'
@@ -23,17 +23,17 @@ export function checkOfRequest(request?: {
   return check === checkHostName || !isGiven ? undefined : check
 }
 
-/** Node takes each truthy result for the error of the connection, also `true` and a promise. */
+/** Only `undefined` and `null` accept the server. Node would also accept it for `false`, and for each other falsy result. */
 function runCheck(check: ServerCheck | undefined, name: string, certificate: PeerCertificate): Error | undefined {
   const result: unknown = check?.(name, certificate)
+  if (result === undefined || result === null) return undefined
+  if (isError(result)) return result
   // A later rejection must not end the process.
   if (isPromise(result)) result.catch(() => undefined)
-  if (result === true || isPromise(result))
-    return new IdentityError(
-      'PEER_UNTRUSTED',
-      'checkServerIdentity returned true or a promise; return undefined to accept the server, and an error to refuse it',
-    )
-  return result as Error | undefined
+  return new IdentityError(
+    'PEER_UNTRUSTED',
+    'checkServerIdentity returned neither undefined nor an error; return undefined to accept the server, and an error to refuse it',
+  )
 }
 
 /** Returns a check that runs `checks` in their order, and ends at the first refusal. To throw is to refuse. */

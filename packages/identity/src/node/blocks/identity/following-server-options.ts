@@ -15,7 +15,10 @@ import { serverOf, sessionIdContextOf } from '../../tls/private-fields.ts'
  * `serve`.
  */
 export interface FollowingServerOptions extends Disposable {
-  readonly create: () => TlsOptions
+  /** @param anonymous - Whether the server takes clients that are no members. */
+  readonly create: (anonymous: boolean) => TlsOptions
+  /** Whether a connection has arrived at a server that takes only members. */
+  readonly isForMembers: (socket: TLSSocket) => boolean
 }
 
 const LISTEN_CHANNEL = 'tracing:net.server.listen:asyncStart'
@@ -32,13 +35,18 @@ const HIDES_SERVERS = 'bun' in process.versions || 'deno' in process.versions
  * @param chains - Keeps the issuers that each client sends, which some releases of Node discard after the handshake.
  */
 export function followingServerOptions(hot: HotTls, chains: ClientChains): FollowingServerOptions {
-  // This is the marker. Sessions are never resumed, so the setting has no other effect.
-  const sessionIdContext = randomBytes(16).toString('hex')
+  // These are the markers. Sessions are never resumed, so the setting has no other effect.
+  const anonymousMarker = randomBytes(16).toString('hex')
+  const membersMarker = randomBytes(16).toString('hex')
   const adoptedServers = new WeakSet<Server>()
-  /** Passes a server with the marker to `hot.serve`. Returns false for any other server, or if it is served already. */
+  // `setSecureContext` of the application can erase a marker, so the kind of each server is noted here.
+  const serversForMembers = new WeakSet<Server>()
+  /** Passes a server with a marker to `hot.serve`. Returns false for any other server, or if it is served already. */
   const adopt = (server: unknown): boolean => {
     if (!(server instanceof Server) || adoptedServers.has(server)) return false
-    if (sessionIdContextOf(server) !== sessionIdContext) return false
+    const marker = sessionIdContextOf(server)
+    if (marker !== anonymousMarker && marker !== membersMarker) return false
+    if (marker === membersMarker) serversForMembers.add(server)
     adoptedServers.add(server)
     chains.watchServer(server)
     const detachServer = hot.serve(server)
@@ -51,9 +59,11 @@ export function followingServerOptions(hot: HotTls, chains: ClientChains): Follo
   const onListen = (message: unknown): void => void adopt((message as { readonly server?: unknown }).server)
   subscribe(LISTEN_CHANNEL, onListen)
   return {
-    create: () => ({
+    create: (anonymous) => ({
       ...hot.serverOptions(['http/1.1']),
-      sessionIdContext,
+      // TLS itself refuses a stranger, also at a server that is never recognized.
+      rejectUnauthorized: !anonymous,
+      sessionIdContext: anonymous ? anonymousMarker : membersMarker,
       SNICallback(this: object | undefined, _name, done) {
         // This handshake may have begun before its server was recognized.
         if (this instanceof TLSSocket) chains.watchSocket(this)
@@ -67,6 +77,7 @@ export function followingServerOptions(hot: HotTls, chains: ClientChains): Follo
         done(null, needsCurrentCertificate ? createSecureContext(hot.serverOptions()) : undefined)
       },
     }),
+    isForMembers: (socket) => serversForMembers.has(serverOf(socket) as Server),
     [Symbol.dispose]: () => void unsubscribe(LISTEN_CHANNEL, onListen),
   }
 }

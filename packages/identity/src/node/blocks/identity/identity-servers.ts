@@ -1,24 +1,42 @@
-// The server's side of an identity. It builds `identity.serveGrpc`. It also finds the TLS connection behind a request
-// or a gRPC call, because only its certificate says who has called.
+// The server's side of an identity. It builds `identity.serverOptions` and `identity.serveGrpc`. It also finds the TLS
+// connection behind a request or a gRPC call, because only its certificate says who has called.
 
 import { Http2ServerRequest } from 'node:http2'
 import { TLSSocket, type TlsOptions } from 'node:tls'
+import { BOOLEAN, optional, type Rules, readOptions } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
 import { createGrpcServer, type GrpcCall, socketOfGrpcCall } from '../../tls/grpc-server.ts'
 import type { HotTls } from '../../tls/hot-tls-types.ts'
 import { socketBehind } from '../../tls/private-fields.ts'
-import type { Identity } from './identity-types.ts'
+import type { FollowingServerOptions } from './following-server-options.ts'
+import type { Identity, OwnServerOptions } from './identity-types.ts'
 
-/** @param serverOptions - Returns options with which a server follows `hot` by itself. */
-export const serveGrpcWith =
-  (hot: HotTls, serverOptions: () => TlsOptions, checkOpen: () => void): Identity['serveGrpc'] =>
-  (grpc, service, ...rest: readonly unknown[]) => {
+const OWN_SERVER_RULES: Rules<OwnServerOptions> = { anonymous: optional(BOOLEAN) }
+
+interface ServerParts {
+  readonly hot: HotTls
+  readonly servers: FollowingServerOptions
+  /** Whether the identity was opened with `ca`. Its role does not count, so that a promotion opens no server. */
+  readonly hasCa: boolean
+  readonly checkOpen: () => void
+}
+
+export function createIdentityServers(parts: ServerParts): Pick<Identity, 'serveGrpc' | 'serverOptions'> {
+  const { hot, servers, hasCa, checkOpen } = parts
+  const tlsOptionsFor = (call: string, options: OwnServerOptions): TlsOptions => {
     checkOpen()
-    // The manager's packages have a `serveGrpc` that takes `{ admit }` here. Ignoring it would admit every caller.
-    if (rest[0] !== undefined)
-      throw new TypeError('identity.serveGrpc takes no options; call identity.peerOf in each handler')
-    return createGrpcServer('identity.serveGrpc', grpc, service, { options: serverOptions(), serve: () => hot })
+    // A server with the CA must take strangers, because a joining machine has no certificate.
+    const { anonymous = hasCa } = readOptions(call, options, OWN_SERVER_RULES)
+    return servers.create(anonymous)
   }
+  return {
+    serverOptions: (options = {}) => tlsOptionsFor('identity.serverOptions', options),
+    serveGrpc: (grpc, service, options = {}) => {
+      const call = 'identity.serveGrpc'
+      return createGrpcServer(call, grpc, service, { options: tlsOptionsFor(call, options), serve: () => hot })
+    },
+  }
+}
 
 const isGrpcCall = (request: object): request is GrpcCall =>
   typeof Reflect.get(request, 'getAuthContext') === 'function'

@@ -104,6 +104,16 @@ export interface ServeHttpsOptions {
   readonly secrets?: { readonly assignments: unknown } | undefined
 }
 
+/** Options of {@link Identity.serverOptions} and {@link Identity.serveGrpc}. */
+export interface OwnServerOptions {
+  /**
+   * If true, the server accepts each client, also one without a certificate and an evicted node. Use it for health
+   * probes, relays and public routes, and call {@link Identity.peerOf} in each other route. The default is true only for
+   * an identity that was opened with `ca`, because a joining node has no certificate.
+   */
+  readonly anonymous?: boolean | undefined
+}
+
 /** The result of {@link OpenIdentity.serveHttps}. Its `close` also responds to the workers that wait for a change. */
 export interface IdentityServer extends HttpsServer {
   /**
@@ -137,10 +147,13 @@ export interface Identity extends BlockMethods, IdentityClients {
   readonly renewNow: () => Promise<void>
   /**
    * Returns options for `createServer` of `node:https`, where {@link OpenIdentity.serveHttps} does not fit. After a
-   * renewal, the server uses the new certificate automatically. It also accepts clients without a certificate, because
-   * a joining node has none. So call {@link Identity.peerOf} for each other request.
+   * renewal, the server uses the new certificate automatically.
+   *
+   * If the identity was opened without `ca`, the server refuses the connections of strangers and of evicted nodes. With
+   * `ca` or `anonymous`, it accepts each client, so call {@link Identity.peerOf} for each request that needs a node. Only
+   * `peerOf` checks the role and the zone, and refuses a client while the eviction list is stale.
    */
-  readonly serverOptions: () => TlsOptions
+  readonly serverOptions: (options?: OwnServerOptions) => TlsOptions
   /**
    * Returns options for `request` of `node:https`. Requests use the current certificate, also after a renewal, and
    * refuse an evicted server.
@@ -154,12 +167,12 @@ export interface Identity extends BlockMethods, IdentityClients {
     server?: ({ readonly role: Role } | { readonly nodeId: string }) & { readonly zone?: string },
   ) => { readonly agent: Agent }
   /**
-   * Serves a gRPC server with this identity. Pass the module `@grpc/grpc-js` itself. The server also accepts clients
-   * without a certificate. So call {@link Identity.peerOf} in each handler that only your nodes may call.
+   * Serves a gRPC server with this identity. Pass the module `@grpc/grpc-js` itself. The server accepts the same
+   * clients as one with {@link Identity.serverOptions}. Call {@link Identity.peerOf} in each handler to check the caller.
    *
    * @returns A server on which to call `listen`. Its `close` lets the open calls finish.
    */
-  readonly serveGrpc: (grpc: GrpcServerModule, server: GrpcServer) => Server
+  readonly serveGrpc: (grpc: GrpcServerModule, server: GrpcServer, options?: OwnServerOptions) => Server
   /**
    * Returns the verified sender of a request of `node:https` or `node:http2`, or of a gRPC call. From then on, an
    * eviction of that node also closes the connection. A node whose role has changed counts as a worker until it has
@@ -168,7 +181,7 @@ export interface Identity extends BlockMethods, IdentityClients {
    * @param wanted - The role that the sender must have, or its zone, or both.
    * @throws IdentityError `PEER_UNKNOWN` without a certificate, `PEER_UNTRUSTED`, `PEER_EXPIRED`, `PEER_EVICTED`,
    *   `PEER_WRONG_ROLE`, `PEER_WRONG_ZONE`, or `EVICTIONS_STALE` without a current eviction list.
-   * @throws TypeError if `role` or `zone` is present and `undefined`.
+   * @throws TypeError if `wanted`, `role` or `zone` is present and `undefined`, and for a third argument.
    */
   readonly peerOf: (
     request: { readonly socket: Socket } | Socket | GrpcCall,
@@ -254,10 +267,12 @@ export interface OpenIdentity extends Identity {
    * has your `options`, and the getters `cert` and `key`. A driver that reads the getters for each connection always
    * uses the current certificate. After `close`, both are empty. These connections do not use the option `connect`.
    *
-   * @param options - Options of `tls.connect`. Node verifies the server's host name, and its chain against `ca`. An HTTPS
-   *   agent skips that for a resumed session, unless you add `session: undefined` and `maxCachedSessions: 0`.
+   * `key` is a `Buffer` that hides itself from logs and JSON. Call `key.toString()` for its text.
+   *
+   * @param options - Options of `tls.connect`. Node verifies the server's host name, and its chain against `ca`. It would
+   *   skip that for a resumed session, so the result has `session: undefined`, unless you give a `session`.
    */
   readonly tls: <Options extends object = object>(
     options?: Options,
-  ) => Options & { readonly cert: string; readonly key: string }
+  ) => Options & { readonly cert: string; readonly key: Buffer | '' }
 }

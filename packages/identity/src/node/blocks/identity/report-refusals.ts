@@ -1,11 +1,10 @@
-// Emits `peer-refused` for the audit log when `identity.peerOf` refuses a client.
+// Emits `peer-refused` for the audit log when `identity.peerOf` or the gate of a server refuses a client.
 
 import type { Duplex } from 'node:stream'
 import { errorCodeOf } from '@leastwise/base'
 import type { Emit } from '@leastwise/base/node'
 import { provenNodeOf } from '../../tls/kept-verification.ts'
 import { socketOf } from './identity-servers.ts'
-import type { OpenIdentity } from './identity-types.ts'
 
 interface Client {
   readonly from?: string | undefined
@@ -31,15 +30,18 @@ function clientOf(request: unknown): Client {
 const NO_REFUSALS: ReadonlySet<string> = new Set(['ALREADY_CLOSED', 'PEER_DISCONNECTED'])
 
 /**
- * Wraps the `peerOf` that the application calls. `serveHttps` uses the plain one and reports its own refusals, because
- * it also calls `peerOf` only to test a new connection.
+ * Wraps a check of a client, such as the `peerOf` that the application calls. `serveHttps` uses the plain one and
+ * reports its own refusals, because it also calls `peerOf` only to test a new connection.
  */
-export function reportRefusals(peerOf: OpenIdentity['peerOf'], emit: Emit | undefined): OpenIdentity['peerOf'] {
-  if (emit === undefined) return peerOf
+export function reportRefusals<Request, Limit extends readonly unknown[], Result>(
+  check: (request: Request, ...limit: Limit) => Result,
+  emit: Emit | undefined,
+): typeof check {
+  if (emit === undefined) return check
   // `peerOf` tells an omitted argument from an undefined one.
   return (request, ...limit) => {
     try {
-      return peerOf(request, ...limit)
+      return check(request, ...limit)
     } catch (error) {
       const code = errorCodeOf(error)
       if (typeof code === 'string' && !NO_REFUSALS.has(code))
