@@ -19,21 +19,39 @@ interface Machine {
   /** A pattern of the paths that the worker does not find. */
   readonly absent: string
   readonly needs: readonly Need[]
+  /** How long the worker stands still before it starts the keeper of a program. */
+  readonly keeperDelayMs?: number
+}
+
+const MAC: Machine = {
+  name: 'on a Mac',
+  level: 'directory',
+  platform: 'darwin',
+  absent: '^/proc|setpriv$',
+  needs: ['tmpfs'],
 }
 
 export const MACHINES: readonly Machine[] = [
   { name: 'with namespaces', level: 'namespace', platform: 'linux', absent: '^$', needs: ['namespaces'] },
   { name: 'in a container', level: 'uid', platform: 'linux', absent: '/unshare$', needs: ['root', 'tmpfs', 'setpriv'] },
   { name: 'without isolation', level: 'directory', platform: 'linux', absent: 'mountinfo$', needs: ['setpriv'] },
-  { name: 'on a Mac', level: 'directory', platform: 'darwin', absent: '^/proc|setpriv$', needs: ['tmpfs'] },
+  MAC,
+  { ...MAC, name: 'on a Mac whose keeper starts late', keeperDelayMs: 500 },
 ]
 
 const PRELUDE = `const fs = require('node:fs')
-  const { absent, command, directory, platform, tmpfs } = require('node:worker_threads').workerData
+  const { absent, command, directory, keeperDelayMs = 0, platform, tmpfs } = require('node:worker_threads').workerData
   Object.defineProperty(process, 'platform', { value: platform })
   for (const name of ['accessSync', 'existsSync']) {
     const call = fs[name]
     fs[name] = (path, ...rest) => call(new RegExp(absent).test(path) ? '/absent' : path, ...rest)
+  }
+  // The keeper of a program is the shell whose last argument is the pid of this process.
+  const childProcess = require('node:child_process')
+  const { spawn } = childProcess
+  childProcess.spawn = (program, args, ...rest) => {
+    if (args.at(-1) === String(process.pid)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, keeperDelayMs)
+    return spawn(program, args, ...rest)
   }
   require('node:module').syncBuiltinESMExports()`
 

@@ -185,17 +185,17 @@ export function withoutInheritedRights(plan: IsolationPlan, gate?: number): Laun
   checkCommand(plan)
   const setpriv = findProgram('setpriv')
   const sh = findProgram('sh')
-  if (setpriv === null || sh === null) {
-    if (plan.level === 'directory') return { ...plan, gate: undefined }
+  if ((setpriv === null || sh === null) && plan.level !== 'directory')
     throw unavailable(
       'setpriv is missing, which keeps a task from gaining root through setuid programs; install util-linux',
     )
-  }
+  if (sh === null) return { ...plan, gate: undefined }
   // The command line is a chain, in which each program starts the next: Perl for the keyring, `setpriv` for the limits,
   // and a shell. The task's variables pass that chain under numbered names, and the shell restores them.
   const env = carried(plan.env)
-  const [command, ...args] = [...keyring, setpriv, ...limitsOf(setpriv, plan)]
+  // A system without `setpriv`, such as macOS, has only the shell, which waits at the gate.
+  const limits = setpriv === null ? [] : [...keyring, setpriv, ...limitsOf(setpriv, plan)]
   const script = `${exitIfOrphaned(gate)}\n${launchScript(Object.keys(env).length)}`
-  const launch = [sh, '-c', script, 'sh', plan.command, ...plan.args]
-  return { command: command ?? setpriv, args: [...args, ...launch], env, gate }
+  const [command = sh, ...args] = [...limits, sh, '-c', script, 'sh', plan.command, ...plan.args]
+  return { command, args, env, gate }
 }
