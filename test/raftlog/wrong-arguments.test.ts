@@ -148,6 +148,6 @@ describe('a value from plain JavaScript that converts without loss', () => {
   it.each([[[...key]], [key.buffer]])('is taken as bytes (%#)', async (bytes) => {
     expect(await clearWrapper.wrap(bytes as never)).toEqual(await clearWrapper.wrap(key))
     expect(dekId(bytes as never, nodeCipherSuite)).toEqual(dekId(key, nodeCipherSuite))
-    await backUp({ logId: 1, companions: [{ name: 1, bytes }] })
+    await backUp({ companions: [{ name: 1, bytes }] })
   })
 })

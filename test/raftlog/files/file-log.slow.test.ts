@@ -20,12 +20,11 @@ import { contains, readAll, utf8 } from '../support/log-support.ts'
 
 const isRoot = process.geteuid?.() === 0
 
-function place(): LogOptions & { readonly keyFile: string } {
+function place(): LogOptions {
   const root = tempDir()
   const keyFile = join(root, 'keys')
   return {
     directory: join(root, 'log'),
-    keyFile,
     clusterId: 'cluster-1',
     logId: 'node-1',
     keys: fileKeyStore(keyFile),
@@ -33,6 +32,7 @@ function place(): LogOptions & { readonly keyFile: string } {
   }
 }
 
+const keyFileOf = ({ directory }: LogOptions): string => join(directory, '../keys')
 const modeOf = (path: string): number => statSync(path).mode & 0o777
 
 describe('a log in a directory', () => {
@@ -72,7 +72,7 @@ describe('a log in a directory', () => {
     await log.append([utf8('a')])
     await log.saveSnapshot({ index: 1n, term: 1n, data: utf8('s') })
     expect(modeOf(options.directory)).toBe(0o700)
-    expect(modeOf(options.keyFile)).toBe(0o600)
+    expect(modeOf(keyFileOf(options))).toBe(0o600)
     const names = readdirSync(options.directory)
     expect(names.sort()).toEqual([
       '00000000000000000001.log',
@@ -96,7 +96,7 @@ describe('a log in a directory', () => {
     await log.saveSnapshot({ index: 1n, term: 1n, data: utf8('MARKED-SNAPSHOT') })
     await log.close()
     expect(deks).toHaveLength(1)
-    const files = [...readdirSync(options.directory).map((name) => join(options.directory, name)), options.keyFile]
+    const files = [...readdirSync(options.directory).map((name) => join(options.directory, name)), keyFileOf(options)]
     for (const file of files) {
       const bytes = readFileSync(file)
       for (const secret of [...deks, utf8('MARKED')]) expect(contains(bytes, secret), file).toBe(false)
@@ -180,7 +180,7 @@ describe('a log in a directory', () => {
     const file = place()
     writeFileSync(file.directory, '')
     await expect(createLog(file)).rejects.toThrowCode('DIRECTORY_UNSAFE')
-    expect(existsSync(options.keyFile)).toBe(false)
+    expect(existsSync(keyFileOf(options))).toBe(false)
   })
 
   it('refuses a directory of another user', requires('root'), async () => {
@@ -297,7 +297,7 @@ describe('a process that is killed while it appends', () => {
     await (await createLog(options)).close()
     let reported = 0n
     for (let round = 0; round < 4; round += 1) {
-      const args = ['--conditions=default', '--input-type=module', '-e', script, options.directory, options.keyFile]
+      const args = ['--conditions=default', '--input-type=module', '-e', script, options.directory, keyFileOf(options)]
       const child = spawnSync(process.execPath, args, { cwd: import.meta.dirname, maxBuffer: 1 << 28 })
       expect(child.signal, child.stderr.toString()).toBe('SIGKILL')
       for (const line of child.stdout.toString().split('\n').slice(0, -1)) {

@@ -1,3 +1,4 @@
+import { having, OBJECT, optional, type Rules } from '@leastwise/base'
 import type { Clock } from '../ports.ts'
 import type { RollbackAnchor } from './rollback-anchor.ts'
 
@@ -33,6 +34,11 @@ export interface Anchoring {
   /** How often the anchor is updated. Default: `{ kind: 'strict' }`, which updates it at each write. */
   readonly pace?: AnchorPace
   readonly [acceptRolledBackLog]?: number
+}
+
+export const ANCHORING: Rules<Anchoring> = {
+  anchor: having('advance', 'a rollback anchor, such as fileAnchor gives'),
+  pace: optional(OBJECT),
 }
 
 /**

@@ -3,9 +3,19 @@
 //
 // The anchor is a record outside the directory of how far the log has come. `guard` compares the files with it.
 
-import { copyArgument } from '@leastwise/base'
+import {
+  copyArgument,
+  FUNCTION,
+  having,
+  limit,
+  OBJECT,
+  optional,
+  type Rules,
+  readOptions,
+  STRING,
+} from '@leastwise/base'
 import { type AnchorGuard, openAnchorGuard } from '../anchor/anchor-guard.ts'
-import type { Anchoring } from '../anchor/anchoring.ts'
+import { ANCHORING, type Anchoring } from '../anchor/anchoring.ts'
 import type { SealedLog } from '../contract/sealed-log.ts'
 import { RaftLogError } from '../errors.ts'
 import { holdsLog, scanDirectory } from '../files/directory-scan.ts'
@@ -18,6 +28,7 @@ import { termRuns } from '../files/term-runs.ts'
 import { isLogId, TAG_BYTES } from '../format/file-header.ts'
 import { checkLock, checkWrapper } from '../keys/key-wrapper.ts'
 import { createLogKeys, openLogKeys } from '../keys/log-keys.ts'
+import { ANY_NUMBER, FILES, KEYS, RANDOM, SUITE, WRAPPER } from '../port-rules.ts'
 import type { CipherSuite, DataKeyCache, KeyStore, KeyWrapper, LogFiles, RandomSource } from '../ports.ts'
 import { anchoredKeys, proveKeys, settleKeys } from './anchored-keys.ts'
 import { anchoredSegments } from './anchored-segments.ts'
@@ -56,6 +67,20 @@ export interface SealedLogParts {
   readonly anchoring?: Anchoring
 }
 
+export const SEALED_LOG_PARTS: Rules<SealedLogParts> = {
+  clusterId: STRING,
+  logId: STRING,
+  keys: KEYS,
+  wrapper: WRAPPER,
+  files: FILES,
+  suite: SUITE,
+  random: RANDOM,
+  cache: having('clear', 'a cache, such as dataKeyCache gives'),
+  turn: FUNCTION,
+  segmentBytes: optional(ANY_NUMBER),
+  anchoring: limit(OBJECT),
+}
+
 /**
  * Locks the directory and calls `open`. On success, the log releases the lock when it closes. On failure, the lock is
  * released here.
@@ -87,8 +112,7 @@ async function whileLocked(
  * @throws RangeError if an id or `segmentBytes` is out of range.
  */
 export async function createSealedLog(givenParts: SealedLogParts): Promise<SealedLog> {
-  const parts = copyArgument(givenParts)
-  checkParts(parts)
+  const parts = readParts('createSealedLog', givenParts)
   checkLock(parts.wrapper)
   await parts.files.enter({ create: true })
   return await whileLocked(parts, async (names, unlock) => {
@@ -120,8 +144,7 @@ export async function createSealedLog(givenParts: SealedLogParts): Promise<Seale
  * @throws RangeError if an id or `segmentBytes` is out of range.
  */
 export async function openSealedLog(givenParts: SealedLogParts): Promise<SealedLog> {
-  const parts = copyArgument(givenParts)
-  checkParts(parts)
+  const parts = readParts('openSealedLog', givenParts)
   if (!(await parts.files.enter({ create: false }))) {
     throw new RaftLogError(
       'LOG_MISSING',
@@ -180,11 +203,15 @@ const anchorGuardOf = async (
 const withAnchor = (segments: Segments, guard: AnchorGuard | null): Segments =>
   guard === null ? segments : anchoredSegments(segments, guard)
 
-function checkParts({ clusterId, logId, wrapper, segmentBytes }: SealedLogParts): void {
+function readParts(call: string, givenParts: SealedLogParts): SealedLogParts {
+  const parts = readOptions(call, copyArgument(givenParts), SEALED_LOG_PARTS)
+  const { clusterId, logId, wrapper, segmentBytes, anchoring } = parts
+  if (anchoring !== undefined) readOptions('anchoring', anchoring, ANCHORING)
   checkWrapper(wrapper)
   if (!isLogId(clusterId)) throw new RangeError('cluster id must be 1 to 64 visible ASCII characters')
   if (!isLogId(logId)) throw new RangeError('log id must be 1 to 64 visible ASCII characters')
   if (segmentBytes !== undefined && !(Number.isSafeInteger(segmentBytes) && segmentBytes > 0)) {
     throw new RangeError('segmentBytes must be a whole number above 0')
   }
+  return parts
 }

@@ -1,5 +1,6 @@
-import { copyArgument, isThenable } from '@leastwise/base'
+import { isThenable } from '@leastwise/base'
 import { checkSnapshot } from '../contract/append-rules.ts'
+import { readRotationOptions } from '../contract/method-options.ts'
 import type { RotationOptions, SealedLog } from '../contract/sealed-log.ts'
 import type { Snapshot } from '../entry.ts'
 import { readNewest } from '../files/snapshot-file.ts'
@@ -37,7 +38,7 @@ export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewra
   return {
     rotateDek: async (givenOptions) => {
       checkWritable()
-      const options = copyArgument(givenOptions)
+      const options = readRotationOptions('log.rotateDek', givenOptions)
       // Share a rotation that has not started yet. A running rotation cannot be shared, because it may already have
       // taken its snapshot.
       nextRotation ??= maintain(async () => {
@@ -62,7 +63,7 @@ export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewra
     },
     lock: async (wrapper, givenOptions?: RotationOptions) => {
       checkWritable()
-      const options = copyArgument(givenOptions)
+      const options = givenOptions && readRotationOptions('log.lock', givenOptions)
       checkLock(wrapper)
       await maintain(async () => {
         await (options === undefined ? encryptAllAgain(wrapper) : rotate(options, wrapper))

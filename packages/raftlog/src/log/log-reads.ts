@@ -1,4 +1,5 @@
 import { checkFrom, checkIndex, toLastIndex } from '../contract/append-rules.ts'
+import { readEntryRange } from '../contract/method-options.ts'
 import type { EntryRange, SealedLog } from '../contract/sealed-log.ts'
 import type { Entry, Position } from '../entry.ts'
 import type { Segments } from '../files/segments.ts'
@@ -14,8 +15,9 @@ export function logReads(
   snapshotAt: () => Position | null,
   check: () => void,
 ): Pick<SealedLog, 'batches' | 'entries' | 'entry' | 'termAt'> {
-  const read = ({ from, to, signal }: EntryRange = {}): AsyncGenerator<readonly Entry[], void, void> => {
+  const read = (range?: EntryRange): AsyncGenerator<readonly Entry[], void, void> => {
     check()
+    const { from, to, signal } = readEntryRange(range)
     const first = segments.firstIndex()
     const last = segments.last().index
     if (from !== undefined) checkFrom(from, first)

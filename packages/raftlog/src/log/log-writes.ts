@@ -10,6 +10,7 @@ import {
   checkTerm,
   checkTruncation,
 } from '../contract/append-rules.ts'
+import { readAppendOptions, readInstallOptions } from '../contract/method-options.ts'
 import type { SealedLog } from '../contract/sealed-log.ts'
 import type { Snapshot } from '../entry.ts'
 import type { Queued } from '../files/commit-loop.ts'
@@ -69,8 +70,9 @@ export function logWrites({ segments, loop, snapshots, maintain, checkWritable }
   }
 
   return {
-    append: async (entries, options = {}) => {
+    append: async (entries, givenOptions) => {
       checkWritable()
+      const options = readAppendOptions(givenOptions)
       options.signal?.throwIfAborted()
       checkEntries(entries)
       const { term, at } = options
@@ -106,9 +108,9 @@ export function logWrites({ segments, loop, snapshots, maintain, checkWritable }
       queuedTerms.put(from, term, 0n)
       await loop.append([], term, { at: from }).durable
     },
-    installSnapshot: async (givenSnapshot, options = {}) => {
+    installSnapshot: async (givenSnapshot, options) => {
       checkWritable()
-      const state = copyState(options.state)
+      const state = copyState(readInstallOptions(options).state)
       const snapshot = copySnapshot(givenSnapshot)
       await maintain(async () => {
         const installation = install(snapshot, state).finally(() => {

@@ -15,6 +15,12 @@ import {
   toLastIndex,
   withTrueTerm,
 } from '../contract/append-rules.ts'
+import {
+  readAppendOptions,
+  readEntryRange,
+  readInstallOptions,
+  readRotationOptions,
+} from '../contract/method-options.ts'
 import type { EntryRange, SealedLog } from '../contract/sealed-log.ts'
 import type { Entry, Snapshot } from '../entry.ts'
 import type { HardState } from '../format/hard-state.ts'
@@ -77,8 +83,9 @@ export function memoryLog(): SealedLog {
     entries = entries.slice(Number(upTo - dropped.index))
     dropped = { index: end.index, term: end.term }
   }
-  const rotate: SealedLog['rotateDek'] = async ({ snapshot, signal }) => {
+  const rotate: SealedLog['rotateDek'] = async (options) => {
     check()
+    const { snapshot, signal } = readRotationOptions('log.rotateDek', options)
     signal?.throwIfAborted()
     const end = last().index
     const atLeast = settledIndex(last(), state, newest)
@@ -88,8 +95,9 @@ export function memoryLog(): SealedLog {
     keep(made, atLeast)
     compact(made.index < end ? made.index : end)
   }
-  const batches = ({ from, to, signal }: EntryRange = {}): AsyncGenerator<readonly [Entry], void, void> => {
+  const batches = (range?: EntryRange): AsyncGenerator<readonly [Entry], void, void> => {
     check()
+    const { from, to, signal } = readEntryRange(range)
     const first = dropped.index + 1n
     if (from !== undefined) checkFrom(from, first)
     return read([...entries], from ?? first, to === undefined ? last().index : toLastIndex(to), signal)
@@ -112,8 +120,9 @@ export function memoryLog(): SealedLog {
     },
     rotating: false,
     repair: null,
-    append: async (added, { term, at: wanted, state: sent, signal } = {}) => {
+    append: async (added, options) => {
       check()
+      const { term, at: wanted, state: sent, signal } = readAppendOptions(options)
       signal?.throwIfAborted()
       checkEntries(added)
       const { index, term: lastTerm } = last()
@@ -161,8 +170,9 @@ export function memoryLog(): SealedLog {
       keep(snapshot, newest?.index ?? 1n)
       await Promise.resolve()
     },
-    installSnapshot: async (snapshot, { state: sent } = {}) => {
+    installSnapshot: async (snapshot, options) => {
       check()
+      const { state: sent } = readInstallOptions(options)
       checkInstalled(snapshot, newest?.index ?? 0n, state?.commit ?? 0n)
       if (sent !== undefined) checkState(sent, state, snapshot.index)
       state = copyState(sent) ?? state

@@ -2,13 +2,14 @@
 // no committed entry is replaced, and no term or vote is taken back.
 
 import {
+  ANYTHING,
   checkArray,
   checkBytes,
-  checkOptions,
   checkString,
   checkWholeNumber,
   hideCredentials,
-  OPTION_TYPES,
+  type Rules,
+  readOptions,
 } from '@leastwise/base'
 import { checkEntries, checkState, checkTerm } from '../contract/append-rules.ts'
 import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
@@ -22,7 +23,7 @@ export interface CopiedUpdate {
   readonly entries: readonly RaftEntry[]
 }
 
-const UPDATE_FIELDS = { entries: 'anything?', hardState: 'anything?', snapshot: 'anything?' } as const
+const UPDATE_FIELDS: Rules<RaftUpdate> = { entries: ANYTHING, hardState: ANYTHING, snapshot: ANYTHING }
 
 const ENTRY_FIELDS: readonly string[] = ['index', 'term', 'data']
 
@@ -56,11 +57,7 @@ function toLogState({ term, vote, commit }: RaftHardState): HardState {
  * @throws TypeError for a field of a wrong name or type.
  */
 export function copyUpdate(update: RaftUpdate): CopiedUpdate {
-  const {
-    hardState = null,
-    snapshot = null,
-    entries = [],
-  } = checkOptions('storage.save', update, UPDATE_FIELDS, OPTION_TYPES)
+  const { hardState = null, snapshot = null, entries = [] } = readOptions('storage.save', update, UPDATE_FIELDS)
   checkArray('entries', entries)
   return {
     state: hardState === null ? null : toLogState(hardState),

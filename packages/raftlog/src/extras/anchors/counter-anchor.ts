@@ -1,8 +1,20 @@
-import { checkBytes, concatBytes, copyArgument, createSerialQueue, equalBytes, u64 } from '@leastwise/base'
+import {
+  BYTES,
+  concatBytes,
+  copyArgument,
+  createSerialQueue,
+  equalBytes,
+  having,
+  OBJECT,
+  type Rules,
+  readOptions,
+  u64,
+} from '@leastwise/base'
 import { planAdvance } from '../../anchor/advance-rule.ts'
 import { type AnchorHead, decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../anchor/anchor-head.ts'
 import type { AnchorOptions, RollbackAnchor } from '../../anchor/rollback-anchor.ts'
 import { RaftLogError } from '../../errors.ts'
+import { SUITE } from '../../port-rules.ts'
 import type { CipherSuite } from '../../ports.ts'
 
 /** A counter that cannot be decreased, such as one of a TPM. */
@@ -39,6 +51,13 @@ export interface CounterAnchorParts {
   readonly suite: CipherSuite
 }
 
+const PARTS: Rules<CounterAnchorParts> = {
+  counter: OBJECT,
+  file: having('load', '{ load, save }, such as headFile gives'),
+  key: BYTES,
+  suite: SUITE,
+}
+
 /** The length in bytes of the key with which {@link counterAnchor} authenticates its file. */
 export const COUNTER_KEY_BYTES = 32
 
@@ -58,8 +77,8 @@ const COUNT_BYTES = 8
  *
  * @throws RangeError if the key does not have {@link COUNTER_KEY_BYTES} bytes.
  */
-export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts): RollbackAnchor {
-  checkBytes('key', key)
+export function counterAnchor(parts: CounterAnchorParts): RollbackAnchor {
+  const { counter, file, key, suite } = readOptions('counterAnchor', parts, PARTS)
   if (key.length !== COUNTER_KEY_BYTES)
     throw new RangeError(`key must have ${COUNTER_KEY_BYTES} bytes, got ${key.length}`)
   const secret = new Uint8Array(key)

@@ -1,4 +1,13 @@
-import { copyArgument, createSerialQueue } from '@leastwise/base'
+import {
+  copyArgument,
+  createSerialQueue,
+  FUNCTION,
+  listOf,
+  OBJECT,
+  optional,
+  type Rules,
+  readOptions,
+} from '@leastwise/base'
 import { planAdvance } from '../../anchor/advance-rule.ts'
 import { type AnchorHead, decodeAnchorHead, encodeAnchorHead } from '../../anchor/anchor-head.ts'
 import { RaftLogError } from '../../errors.ts'
@@ -16,6 +25,11 @@ export interface HeadStoreParts {
    * are only held in memory.
    */
   readonly keep?: (head: AnchorHead) => Promise<void>
+}
+
+const PARTS: Rules<HeadStoreParts> = {
+  heads: optional(listOf('a list of heads', OBJECT)),
+  keep: optional(FUNCTION),
 }
 
 /** The server side of {@link remoteAnchor}. It stores the heads (the latest positions) of other machines' logs. */
@@ -44,7 +58,8 @@ const keyOf = ({ clusterId, logId }: { readonly clusterId: string; readonly logI
  *
  * @throws RangeError if more than {@link MAX_KEPT_HEADS} heads are given, or two for one log.
  */
-export function headStore({ heads = [], keep }: HeadStoreParts = {}): HeadStore {
+export function headStore(parts: HeadStoreParts = {}): HeadStore {
+  const { heads = [], keep } = readOptions('headStore', parts, PARTS)
   const kept = new Map(heads.map((head) => [keyOf(head), copyArgument(head)]))
   if (kept.size !== heads.length || kept.size > MAX_KEPT_HEADS) {
     throw new RangeError(`heads must be of different logs, and at most ${MAX_KEPT_HEADS}`)

@@ -1,7 +1,8 @@
-import { copyArgument } from '@leastwise/base'
+import { copyArgument, optional, readOptions } from '@leastwise/base'
 import type { AnchorHead } from '../../anchor/anchor-head.ts'
 import type { RollbackAnchor } from '../../anchor/rollback-anchor.ts'
 import { RaftLogError } from '../../errors.ts'
+import { ANY_NUMBER } from '../../port-rules.ts'
 
 /** The maximum number of anchors that {@link quorumAnchor} combines. */
 export const MAX_ANCHORS = 15
@@ -56,7 +57,9 @@ const hasCode = (error: unknown, code: string): boolean => error instanceof Raft
  */
 export function quorumAnchor(anchors: readonly RollbackAnchor[], options: QuorumAnchorOptions = {}): RollbackAnchor {
   const all = [...anchors]
-  const { quorum = Math.floor(all.length / 2) + 1 } = options
+  const { quorum = Math.floor(all.length / 2) + 1 } = readOptions('quorumAnchor', options, {
+    quorum: optional(ANY_NUMBER),
+  })
   if (all.length === 0 || all.length > MAX_ANCHORS) throw new RangeError(`anchors must be 1 to ${MAX_ANCHORS}`)
   if (!(Number.isInteger(quorum) && 2 * quorum > all.length && quorum <= all.length)) {
     throw new RangeError('quorum must be more than half of the anchors, and at most all')

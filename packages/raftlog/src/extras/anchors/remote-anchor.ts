@@ -1,8 +1,9 @@
-import { copyArgument, equalBytes } from '@leastwise/base'
+import { copyArgument, equalBytes, FUNCTION, type Rules, readOptions, STRING } from '@leastwise/base'
 import { checkOwner } from '../../anchor/advance-rule.ts'
 import { type AnchorHead, isSameHead } from '../../anchor/anchor-head.ts'
 import type { AnchorOptions, RollbackAnchor } from '../../anchor/rollback-anchor.ts'
 import { RaftLogError } from '../../errors.ts'
+import { RANDOM } from '../../port-rules.ts'
 import type { RandomSource } from '../../ports.ts'
 import {
   ANCHOR_NONCE_BYTES,
@@ -24,11 +25,19 @@ export interface RemoteAnchorParts {
   readonly exchange: (request: Uint8Array<ArrayBuffer>, options: AnchorOptions) => Promise<Uint8Array>
 }
 
+const PARTS: Rules<RemoteAnchorParts> = {
+  clusterId: STRING,
+  logId: STRING,
+  random: RANDOM,
+  exchange: FUNCTION,
+}
+
 /**
  * Creates a rollback anchor that stores the log's head in another process. That process answers with `headStore`. The
  * anchor is safe from an attacker who has only this machine's disk.
  */
-export function remoteAnchor({ clusterId, logId, random, exchange }: RemoteAnchorParts): RollbackAnchor {
+export function remoteAnchor(parts: RemoteAnchorParts): RollbackAnchor {
+  const { clusterId, logId, random, exchange } = readOptions('remoteAnchor', parts, PARTS)
   const ask = async (request: AnchorRequest, options: AnchorOptions): Promise<AnchorAnswer> => {
     options.signal?.throwIfAborted()
     let bytes: Uint8Array

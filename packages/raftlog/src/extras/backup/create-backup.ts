@@ -4,6 +4,13 @@ import {
   checkStringOrNumber,
   concatBytes,
   copyWithKeys,
+  having,
+  listOf,
+  OBJECT,
+  optional,
+  type Rules,
+  readOptions,
+  STRING,
   toBytes,
   u32,
   u64,
@@ -14,6 +21,7 @@ import { isLogId } from '../../format/file-header.ts'
 import type { HardState } from '../../format/hard-state.ts'
 import { checkWrapper, isClear } from '../../keys/key-wrapper.ts'
 import { decodeKeyring } from '../../keys/keyring.ts'
+import { ANY_NUMBER, BIGINT, KEYS, RANDOM, SIGNAL, SUITE, WRAPPER } from '../../port-rules.ts'
 import type { CipherSuite, KeyStore, KeyWrapper, RandomSource } from '../../ports.ts'
 import {
   type BackupCompanion,
@@ -49,6 +57,19 @@ export interface BackupOptions {
   readonly keys?: KeyStore
   readonly companions?: readonly BackupCompanion[]
   readonly signal?: AbortSignal
+}
+
+const BACKUP_OPTIONS: Rules<BackupOptions> = {
+  clusterId: STRING,
+  logId: STRING,
+  wrapper: having('wrap', WRAPPER.expected),
+  suite: SUITE,
+  random: RANDOM,
+  now: ANY_NUMBER,
+  upTo: optional(BIGINT),
+  keys: optional(KEYS),
+  companions: optional(listOf('a list of { name, bytes }', OBJECT)),
+  signal: SIGNAL,
 }
 
 /**
@@ -182,7 +203,7 @@ export function createBackup(
   options: BackupOptions,
 ): AsyncGenerator<Uint8Array<ArrayBuffer>, BackupReceipt, void> {
   // A generator would read its options only when the first piece is asked for.
-  const [own, wipe] = copyWithKeys(options)
+  const [own, wipe] = copyWithKeys(readOptions('createBackup', options, BACKUP_OPTIONS))
   return (async function* () {
     try {
       return yield* backupPieces(log, own)

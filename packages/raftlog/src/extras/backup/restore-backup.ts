@@ -1,11 +1,23 @@
-import { concatBytes, copyArgument, copyBytes, formatHex, handOver } from '@leastwise/base'
+import {
+  BYTES,
+  concatBytes,
+  copyArgument,
+  copyBytes,
+  formatHex,
+  handOver,
+  limit,
+  OBJECT,
+  type Rules,
+  readOptions,
+} from '@leastwise/base'
 import type { SealedLog } from '../../contract/sealed-log.ts'
 import type { Entry, Position } from '../../entry.ts'
 import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../../entry.ts'
 import { RaftLogError } from '../../errors.ts'
 import { putMark, RESTORE_MARK_NAME, takeMark } from '../../files/restore-mark.ts'
 import { parseFileName } from '../../format/file-names.ts'
-import { createSealedLog, type SealedLogParts } from '../../log/file-log.ts'
+import { createSealedLog, SEALED_LOG_PARTS, type SealedLogParts } from '../../log/file-log.ts'
+import { SIGNAL, WRAPPER } from '../../port-rules.ts'
 import type { KeyWrapper, LogFiles } from '../../ports.ts'
 import type { BackupAbout, BackupCompanion } from './about.ts'
 import { checkNoted } from './backup-digest.ts'
@@ -28,6 +40,13 @@ export interface RestoreOptions {
    */
   readonly digest?: Uint8Array
   readonly signal?: AbortSignal
+}
+
+const RESTORE_OPTIONS: Rules<RestoreOptions> = {
+  wrapper: WRAPPER,
+  log: OBJECT,
+  digest: limit(BYTES),
+  signal: SIGNAL,
 }
 
 /** The result of a restore: the backup's header and digest, and the data in it that is not part of the log. */
@@ -151,9 +170,9 @@ export async function restoreBackup(
   source: AsyncIterable<Uint8Array>,
   options: RestoreOptions,
 ): Promise<RestoredBackup> {
-  const { wrapper, signal } = options
-  const parts = copyArgument(options.log)
-  const noted = copyBytes(options.digest)
+  const { wrapper, log, digest: givenDigest, signal } = readOptions('restoreBackup', options, RESTORE_OPTIONS)
+  const parts = readOptions('restoreBackup: log', copyArgument(log), SEALED_LOG_PARTS)
+  const noted = copyBytes(givenDigest)
   const { files, suite, clusterId } = parts
   const steps = walkBackup(source, { suite, wrapper, signal })
   const companions: BackupCompanion[] = []

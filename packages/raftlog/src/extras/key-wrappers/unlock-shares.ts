@@ -1,6 +1,7 @@
-import { concatBytes, equalBytes } from '@leastwise/base'
+import { concatBytes, equalBytes, type Rules, readOptions } from '@leastwise/base'
 import { RaftLogError } from '../../errors.ts'
 import { UNLOCK_KEY_BYTES } from '../../keys/key-wrapper.ts'
+import { ANY_NUMBER, RANDOM } from '../../port-rules.ts'
 import type { RandomSource } from '../../ports.ts'
 import { labelledHash } from './labelled-hash.ts'
 import { polynomialThrough, splitBytes } from './polynomial.ts'
@@ -22,6 +23,12 @@ export interface SplitOptions {
   readonly n: number
   /** The source of the random polynomial coefficients. It is asked for `32 * (k - 1)` bytes. */
   readonly random: RandomSource
+}
+
+const SPLIT_OPTIONS: Rules<SplitOptions> = {
+  k: ANY_NUMBER,
+  n: ANY_NUMBER,
+  random: RANDOM,
 }
 
 const SET_LABEL = 'leastwise unlock share set v1'
@@ -66,7 +73,8 @@ function setIdOf(values: readonly Uint8Array[], { k, n }: { readonly k: number; 
  * assert.deepEqual(combineShares(shares.slice(1)), unlockKey) // any two of them recover the key
  * ```
  */
-export function splitUnlockKey(key: Uint8Array, { k, n, random }: SplitOptions): readonly string[] {
+export function splitUnlockKey(key: Uint8Array, options: SplitOptions): readonly string[] {
+  const { k, n, random } = readOptions('splitUnlockKey', options, SPLIT_OPTIONS)
   if (!(key instanceof Uint8Array)) throw new TypeError('unlock key must be a Uint8Array')
   if (key.length !== UNLOCK_KEY_BYTES) {
     throw new RangeError(`unlock key must have ${UNLOCK_KEY_BYTES} bytes, got ${key.length}`)

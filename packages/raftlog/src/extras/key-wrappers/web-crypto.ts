@@ -1,6 +1,7 @@
-import { checkBytes, checkString, equalBytes } from '@leastwise/base'
+import { checkBytes, equalBytes, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { RaftLogError } from '../../errors.ts'
 import { MAX_WRAPPED_BYTES } from '../../keys/keyring.ts'
+import { RANDOM } from '../../port-rules.ts'
 import type { KeyWrapper, RandomSource } from '../../ports.ts'
 import { decodeTokenWrapping, encodeTokenHead, encodeTokenWrapping, IV_BYTES, TAG_BYTES } from './token-form.ts'
 
@@ -35,6 +36,13 @@ export interface WebCryptoWrapperOptions<Key> {
   readonly random?: RandomSource
 }
 
+const WRAPPER_OPTIONS: Rules<WebCryptoWrapperOptions<unknown>> = {
+  subtle: OBJECT,
+  key: OBJECT,
+  name: STRING,
+  random: optional(RANDOM),
+}
+
 const NAME = /^[a-z0-9-]{1,63}$/
 const PROBE_BYTES = 32
 
@@ -48,8 +56,7 @@ export function createWebCryptoWrapper<Key>(
   options: WebCryptoWrapperOptions<Key>,
   defaultRandom: RandomSource,
 ): KeyWrapper {
-  const { subtle, key, name, random = defaultRandom } = options
-  checkString('name', name)
+  const { subtle, key, name, random = defaultRandom } = readOptions('webCryptoWrapper', options, WRAPPER_OPTIONS)
   if (!NAME.test(name)) throw new RangeError('name must be 1 to 63 of a-z, 0-9 and -')
   const head = encodeTokenHead(name)
 

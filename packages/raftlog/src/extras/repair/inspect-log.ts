@@ -1,10 +1,21 @@
-import { checkNotPolluted, copyArgument, formatHex } from '@leastwise/base'
+import {
+  checkNotPolluted,
+  copyArgument,
+  formatHex,
+  OBJECT,
+  oneOf,
+  optional,
+  type Rules,
+  readOptions,
+  STRING,
+} from '@leastwise/base'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
 import { checkPlace, type LogContext, proveHeader } from '../../files/log-context.ts'
 import { type DecodedHeader, decodeHeader, FILE_KIND, MAX_HEADER_BYTES, versionOf } from '../../format/file-header.ts'
 import { parseFileName } from '../../format/file-names.ts'
 import { FRAME_TYPE } from '../../format/frame.ts'
 import { decodeKeyring } from '../../keys/keyring.ts'
+import { FILES, KEYS, SIGNAL, SUITE } from '../../port-rules.ts'
 import type { CipherSuite, KeyStore, LogFiles } from '../../ports.ts'
 import { type FileStep, surveyFile } from './file-survey.ts'
 import type { SurveyedFile } from './frame-survey.ts'
@@ -113,6 +124,17 @@ export interface InspectParts extends ToolIdentity {
   readonly signal?: AbortSignal
 }
 
+const INSPECT_PARTS: Rules<InspectParts> = {
+  clusterId: optional(STRING),
+  logId: optional(STRING),
+  files: FILES,
+  suite: SUITE,
+  ring: optional(KEYS),
+  keys: optional(OBJECT),
+  content: optional(oneOf('redacted', 'shown')),
+  signal: SIGNAL,
+}
+
 /**
  * Lists the files, frames and entries in a log's directory. It changes nothing and takes no lock, so it may see
  * unfinished writes if the log is in use. It holds only one frame (16 MiB) and the list of file names in memory.
@@ -122,7 +144,7 @@ export interface InspectParts extends ToolIdentity {
  *   `KEYS_MALFORMED`.
  */
 export function inspectLog(parts: InspectParts): AsyncGenerator<Inspected, void, void> {
-  return inspectAll(copyArgument(parts))
+  return inspectAll(readOptions('inspectLog', copyArgument(parts), INSPECT_PARTS))
 }
 
 async function* inspectAll(parts: InspectParts): AsyncGenerator<Inspected, void, void> {

@@ -1,16 +1,17 @@
-import { copyArgument } from '@leastwise/base'
+import { copyArgument, type Rules, readOptions } from '@leastwise/base'
 import type { Position } from '../../entry.ts'
 import { RaftLogError } from '../../errors.ts'
 import type { LogContext } from '../../files/log-context.ts'
 import { checkRestored } from '../../files/restore-mark.ts'
 import type { HardState } from '../../format/hard-state.ts'
 import { SEGMENT_BYTES } from '../../log/file-log.ts'
+import { FILES } from '../../port-rules.ts'
 import type { LogFiles } from '../../ports.ts'
 import { planRepair, type RepairPlan } from './repair-plan.ts'
 import { surveyForRepair } from './repair-survey.ts'
 import { type Salvaged, writeRepaired, writeSalvage } from './repair-write.ts'
 import { enterLog, lockForReading, openForReading } from './tool-parts.ts'
-import { type Finding, MAX_FINDINGS, type VerifyParts, verifyLog } from './verify-log.ts'
+import { type Finding, MAX_FINDINGS, VERIFY_PARTS, type VerifyParts, verifyLog } from './verify-log.ts'
 
 /**
  * Options of {@link repairLog}. The damaged log is not changed. The result is encrypted with the same data key, so it
@@ -23,6 +24,12 @@ export interface RepairParts extends VerifyParts {
    * The directory for intact entries that come after a gap. It must be empty or not exist, and differ from `target`.
    */
   readonly salvage: LogFiles
+}
+
+const REPAIR_PARTS: Rules<RepairParts> = {
+  ...VERIFY_PARTS,
+  target: FILES,
+  salvage: FILES,
 }
 
 /** The result of {@link repairLog}: which entries were recovered, and which are lost. */
@@ -85,7 +92,7 @@ export interface RepairReport {
  *   `LOG_FAILED` if a disk fails or the log changes during the repair.
  */
 export async function repairLog(parts: RepairParts): Promise<RepairReport> {
-  const copied = copyArgument(parts)
+  const copied = readOptions('repairLog', copyArgument(parts), REPAIR_PARTS)
   await enterLog(copied.files)
   for (const files of [copied.target, copied.salvage]) await checkEmpty(files)
   const unlock = await lockForReading(copied.files, copied.lock)
@@ -152,11 +159,12 @@ async function writeAndVerify(
   log: LogContext,
   plan: NonNullable<RepairPlan['log']>,
 ): Promise<NonNullable<RepairReport['log']>> {
-  const { target, signal } = parts
+  const { target, salvage: _salvage, ...verifyParts } = parts
+  const { signal } = parts
   await target.enter({ create: true })
   await writeRepaired(log, target, plan, { segmentBytes: SEGMENT_BYTES, signal })
   const { verdict, firstIndex, lastIndex, snapshotAt, state } = await verifyLog({
-    ...parts,
+    ...verifyParts,
     files: target,
     lock: 'none',
   })

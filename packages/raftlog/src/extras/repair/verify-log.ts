@@ -1,4 +1,4 @@
-import { copyArgument } from '@leastwise/base'
+import { copyArgument, OBJECT, oneOf, optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import type { Position } from '../../entry.ts'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
 import { scanDirectory } from '../../files/directory-scan.ts'
@@ -6,6 +6,7 @@ import type { LogContext } from '../../files/log-context.ts'
 import { replay } from '../../files/replay.ts'
 import { checkRestored } from '../../files/restore-mark.ts'
 import type { HardState } from '../../format/hard-state.ts'
+import { FILES, SIGNAL, SUITE } from '../../port-rules.ts'
 import type { CipherSuite, LogFiles } from '../../ports.ts'
 import { type Inspected, inspectLog } from './inspect-log.ts'
 import { enterLog, lockForReading, openForReading, type ToolIdentity, type ToolKeys } from './tool-parts.ts'
@@ -68,6 +69,16 @@ export interface VerifyParts extends ToolIdentity {
   readonly signal?: AbortSignal
 }
 
+export const VERIFY_PARTS: Rules<VerifyParts> = {
+  clusterId: optional(STRING),
+  logId: optional(STRING),
+  files: FILES,
+  suite: SUITE,
+  keys: OBJECT,
+  lock: optional(oneOf('taken', 'none')),
+  signal: SIGNAL,
+}
+
 /**
  * Verifies a whole log without changing it. It checks every byte of every file, and then runs the same checks as
  * opening and reading the log. It holds only one frame, the list of file names, and up to {@link MAX_FINDINGS} findings
@@ -86,7 +97,7 @@ export interface VerifyParts extends ToolIdentity {
  *   `KEYS_MALFORMED`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`.
  */
 export async function verifyLog(parts: VerifyParts): Promise<Verification> {
-  const copied = copyArgument(parts)
+  const copied = readOptions('verifyLog', copyArgument(parts), VERIFY_PARTS)
   await enterLog(copied.files)
   const unlock = await lockForReading(copied.files, copied.lock)
   try {
@@ -135,8 +146,8 @@ async function verify(parts: VerifyParts, log: LogContext): Promise<Verification
       add({ kind: 'damage', file, offset, sizeBytes, code })
     }
   }
-  const looked = { ...parts, clusterId, logId }
-  for await (const seen of inspectLog(looked)) note(seen)
+  const { lock: _lock, ...inspectParts } = parts
+  for await (const seen of inspectLog({ ...inspectParts, clusterId, logId })) note(seen)
   const opened = await open(log, parts.signal, (finding) => {
     add(finding)
   })

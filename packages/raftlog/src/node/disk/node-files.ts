@@ -4,6 +4,7 @@
 import { constants } from 'node:fs'
 import { type FileHandle, open, readdir, rename, rm, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
+import { checkString } from '@leastwise/base'
 import { replaceAtomically, syncDirectory, syncFile } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
 import { temporaryName } from '../../format/file-names.ts'
@@ -97,6 +98,7 @@ async function replaceByCopy(path: string, temporary: string): Promise<void> {
  * Returns the {@link LogFiles} for a directory on disk. It creates files with mode 0600, and the directory with 0700.
  */
 export function nodeFiles(directory: string): LogFiles {
+  checkString('directory', directory)
   const flush = flusher()
   // A closed file leaves its read buffer here for the next file.
   const spareBuffer: SpareBuffer = { buffer: null }

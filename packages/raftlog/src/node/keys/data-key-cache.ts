@@ -1,5 +1,6 @@
-import { checkBytes } from '@leastwise/base'
+import { checkBytes, type Rules, readOptions } from '@leastwise/base'
 import { LRUCache } from 'lru-cache'
+import { ANY_NUMBER, CLOCK } from '../../port-rules.ts'
 import type { Clock, DataKeyCache } from '../../ports.ts'
 
 /** Options of {@link dataKeyCache}. */
@@ -11,6 +12,12 @@ export interface DataKeyCacheOptions {
   readonly clock: Clock
 }
 
+const CACHE_OPTIONS: Rules<DataKeyCacheOptions> = {
+  maxKeys: ANY_NUMBER,
+  maxAgeMs: ANY_NUMBER,
+  clock: CLOCK,
+}
+
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 1
 
 /**
@@ -18,7 +25,8 @@ const isCount = (value: number): boolean => Number.isSafeInteger(value) && value
  *
  * @throws RangeError if `maxKeys` or `maxAgeMs` is not a whole number of at least 1.
  */
-export function dataKeyCache({ maxKeys, maxAgeMs, clock }: DataKeyCacheOptions): DataKeyCache {
+export function dataKeyCache(options: DataKeyCacheOptions): DataKeyCache {
+  const { maxKeys, maxAgeMs, clock } = readOptions('dataKeyCache', options, CACHE_OPTIONS)
   // `LRUCache` would treat 0 and NaN as "no limit".
   if (!isCount(maxKeys)) throw new RangeError('maxKeys must be a whole number of at least 1')
   if (!isCount(maxAgeMs)) throw new RangeError('maxAgeMs (keyMaxAgeMs of a log) must be a whole number of at least 1')

@@ -1,10 +1,11 @@
 // The entry points of an encrypted log on Node. They only supply the disk, the cryptography and the clock. The checks
 // of an opening are in `file-log.ts`.
 
-import { warnOfIgnored } from '@leastwise/base'
+import { limit, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { systemClock, systemRandom } from '@leastwise/base/node'
 import type { SealedLog } from '../../contract/sealed-log.ts'
 import { createSealedLog, openSealedLog, type SealedLogParts } from '../../log/file-log.ts'
+import { ANY_NUMBER, CLOCK, FILES, KEYS, RANDOM, WRAPPER } from '../../port-rules.ts'
 import type { Clock, LogFiles, RandomSource } from '../../ports.ts'
 import { nodeFiles } from '../disk/node-files.ts'
 import { nodeCipherSuite } from '../keys/cipher-suite.ts'
@@ -29,6 +30,20 @@ export interface LogOptions
   readonly keyMaxAgeMs?: number
 }
 
+export const LOG_OPTIONS: Rules<LogOptions> = {
+  clusterId: STRING,
+  logId: STRING,
+  keys: KEYS,
+  wrapper: WRAPPER,
+  segmentBytes: optional(ANY_NUMBER),
+  anchoring: limit(OBJECT),
+  directory: optional(STRING),
+  random: optional(RANDOM),
+  clock: optional(CLOCK),
+  files: optional(FILES),
+  keyMaxAgeMs: optional(ANY_NUMBER),
+}
+
 const KEY_MAX_AGE_MS = 10 * 60 * 1000
 // The cache needs room only for the current data key and the pending data key.
 const MAX_KEYS = 2
@@ -42,19 +57,15 @@ const loopTurn = async (): Promise<void> => {
 
 /** Completes the options of a log with Node's file system, cryptography, clock and random source. */
 export function logParts(options: LogOptions): SealedLogParts {
-  warnOfIgnored('a log', options, ['anchor'], 'give it in the option anchoring')
+  const { directory, clock = systemClock, keyMaxAgeMs = KEY_MAX_AGE_MS, ...parts } = options
   return {
-    ...options,
+    ...parts,
     // An application's key store may lag behind its own writes, so the first read after a save is repeated for a while.
     keys: patientKeyStore(options.keys),
-    files: options.files ?? nodeFiles(options.directory),
+    files: options.files ?? nodeFiles(directory),
     suite: nodeCipherSuite,
     random: options.random ?? systemRandom,
-    cache: dataKeyCache({
-      maxKeys: MAX_KEYS,
-      maxAgeMs: options.keyMaxAgeMs ?? KEY_MAX_AGE_MS,
-      clock: options.clock ?? systemClock,
-    }),
+    cache: dataKeyCache({ maxKeys: MAX_KEYS, maxAgeMs: keyMaxAgeMs, clock }),
     turn: loopTurn,
   }
 }
@@ -90,7 +101,8 @@ export function logParts(options: LogOptions): SealedLogParts {
  * await reopened.close()
  * ```
  */
-export const createLog = async (options: LogOptions): Promise<SealedLog> => await createSealedLog(logParts(options))
+export const createLog = async (options: LogOptions): Promise<SealedLog> =>
+  await createSealedLog(logParts(readOptions('createLog', options, LOG_OPTIONS)))
 
 /**
  * Opens the existing encrypted log in a directory. It verifies everything after the newest snapshot, and truncates a
@@ -117,4 +129,5 @@ export const createLog = async (options: LogOptions): Promise<SealedLog> => awai
  * assert.deepEqual(events, ['one', 'two'])
  * ```
  */
-export const openLog = async (options: LogOptions): Promise<SealedLog> => await openSealedLog(logParts(options))
+export const openLog = async (options: LogOptions): Promise<SealedLog> =>
+  await openSealedLog(logParts(readOptions('openLog', options, LOG_OPTIONS)))

@@ -2,11 +2,12 @@
 
 import { type ExecFileOptions, execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { checkNotPolluted } from '@leastwise/base'
+import { optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { withSafeKill } from '@leastwise/base/node'
 import type { AnchorOptions } from '../../../anchor/rollback-anchor.ts'
 import { RaftLogError } from '../../../errors.ts'
 import type { MonotonicCounter } from '../../../extras/anchors/counter-anchor.ts'
+import { ANY_NUMBER } from '../../../port-rules.ts'
 
 /** Options of {@link tpmCounter}. */
 export interface TpmCounterOptions {
@@ -16,6 +17,12 @@ export interface TpmCounterOptions {
   readonly tcti?: string
   /** The directory that holds the programs of tpm2-tools. Default: `/usr/bin`. */
   readonly programs?: string
+}
+
+const COUNTER_OPTIONS: Rules<TpmCounterOptions> = {
+  handle: ANY_NUMBER,
+  tcti: optional(STRING),
+  programs: optional(STRING),
 }
 
 const COUNTER_BYTES = 8
@@ -47,14 +54,17 @@ async function run(program: string, args: readonly string[], options: ExecFileOp
  * @returns The counter. Its methods reject with `ANCHOR_UNREACHABLE` if it cannot be read or incremented.
  * @throws RangeError if the handle is not in the range of the TPM's non-volatile memory.
  */
-export function tpmCounter({ handle, tcti, programs = '/usr/bin' }: TpmCounterOptions): MonotonicCounter {
-  for (const name of ['programs', 'tcti']) checkNotPolluted(name)
+export function tpmCounter(options: TpmCounterOptions): MonotonicCounter {
+  const { handle, tcti, programs = '/usr/bin' } = readOptions('tpmCounter', options, COUNTER_OPTIONS)
   if (!Number.isInteger(handle) || handle < FIRST_HANDLE || handle > LAST_HANDLE) {
     throw new RangeError('handle must be between 0x01000000 and 0x01ffffff')
   }
   const index = `0x${handle.toString(16)}`
-  const call = async (program: string, args: readonly string[], options: AnchorOptions = {}): Promise<Uint8Array> => {
-    const { signal } = options
+  const call = async (
+    program: string,
+    args: readonly string[],
+    { signal }: AnchorOptions = {},
+  ): Promise<Uint8Array> => {
     signal?.throwIfAborted()
     try {
       const { stdout } = await run(`${programs}/${program}`, [...args], {

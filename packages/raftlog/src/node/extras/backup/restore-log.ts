@@ -1,6 +1,8 @@
+import { BYTES, limit, type Rules, readOptions } from '@leastwise/base'
 import { type RestoredBackup, restoreBackup } from '../../../extras/backup/restore-backup.ts'
+import { SIGNAL, WRAPPER } from '../../../port-rules.ts'
 import type { KeyWrapper } from '../../../ports.ts'
-import { type LogOptions, logParts } from '../../log/open-log.ts'
+import { LOG_OPTIONS, type LogOptions, logParts } from '../../log/open-log.ts'
 
 /** Options of {@link restoreLog}: those of the log to create, and those that open the backup. */
 export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {
@@ -9,6 +11,14 @@ export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {
   /** The digest from the backup's receipt. A backup with another digest is refused. */
   readonly digest?: Uint8Array
   readonly signal?: AbortSignal
+}
+
+const { anchoring: _anchoring, ...PLACE_OPTIONS } = LOG_OPTIONS
+const RESTORE_OPTIONS: Rules<RestoreLogOptions> = {
+  ...PLACE_OPTIONS,
+  backupWrapper: WRAPPER,
+  digest: limit(BYTES),
+  signal: SIGNAL,
 }
 
 /**
@@ -55,5 +65,12 @@ export async function restoreLog(
   source: AsyncIterable<Uint8Array>,
   options: RestoreLogOptions,
 ): Promise<RestoredBackup> {
-  return await restoreBackup(source, { ...options, wrapper: options.backupWrapper, log: logParts(options) })
+  const { backupWrapper, digest, signal, ...place } = readOptions('restoreLog', options, RESTORE_OPTIONS)
+  const log = logParts(place)
+  return await restoreBackup(source, {
+    wrapper: backupWrapper,
+    log,
+    ...(digest && { digest }),
+    ...(signal && { signal }),
+  })
 }

@@ -1,7 +1,7 @@
 // Locks the keys of a log with a key management service (KMS). `kms-client.ts` has the protocol. This file checks the
 // service's answers, and turns its failures into our errors.
 
-import { checkString, equalBytes, formatHex } from '@leastwise/base'
+import { equalBytes, FUNCTION, formatHex, optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { systemClock, systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import { isKmsCiphertext, type KmsCiphertext } from '../../../extras/key-wrappers/kms-ciphertext.ts'
@@ -14,6 +14,7 @@ import {
 } from '../../../extras/key-wrappers/kms-form.ts'
 import { BOX_NONCE_BYTES } from '../../../keys/secretbox.ts'
 import { onKeyCopy } from '../../../log/own-copies.ts'
+import { ANY_NUMBER, CLOCK, RANDOM, SIGNAL } from '../../../port-rules.ts'
 import type { Clock, KeyWrapper, RandomSource } from '../../../ports.ts'
 import type { KmsAnswer, KmsCall } from './kms-client.ts'
 
@@ -41,6 +42,16 @@ export interface KmsWrapperOptions {
   readonly clock?: Clock
   /** The source of random bytes. Default: {@link systemRandom}. */
   readonly random?: RandomSource
+}
+
+const KMS_OPTIONS: Rules<KmsWrapperOptions> = {
+  socketPath: STRING,
+  name: optional(STRING),
+  timeoutMs: optional(ANY_NUMBER),
+  onKeyChange: optional(FUNCTION),
+  signal: SIGNAL,
+  clock: optional(CLOCK),
+  random: optional(RANDOM),
 }
 
 const DEFAULT_TIMEOUT_MS = 3000
@@ -141,14 +152,14 @@ async function encryptSeed(call: KmsCall, seed: Uint8Array, random: RandomSource
  * @throws TypeError or RangeError if an option is invalid.
  * @see Kubernetes, `k8s.io/kms/apis/v2`
  */
-export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
+export function kmsWrapper(givenOptions: KmsWrapperOptions): KeyWrapper {
+  const options = readOptions('kmsWrapper', givenOptions, KMS_OPTIONS)
   const { socketPath, name, timeoutMs = DEFAULT_TIMEOUT_MS, clock = systemClock, random = systemRandom } = options
   const { onKeyChange } = options
   const pathBytes = new TextEncoder().encode(socketPath).length
   if (pathBytes === 0 || pathBytes > MAX_SOCKET_PATH_BYTES || socketPath.includes('\0')) {
     throw new RangeError(`socket path must have 1 to ${MAX_SOCKET_PATH_BYTES} bytes, none of them zero`)
   }
-  if (name !== undefined) checkString('name', name)
   if (name !== undefined && !NAME.test(name)) throw new RangeError('name must be 1 to 63 of a-z, 0-9 and -')
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS) {
     throw new RangeError(`timeoutMs must be 1 to ${MAX_TIMEOUT_MS}`)

@@ -4,7 +4,7 @@
 // that. Encoded, it is the head of each wrapped key.
 
 import { scrypt } from 'node:crypto'
-import { copyArgument, copyBytes, formatHex } from '@leastwise/base'
+import { copyBytes, formatHex, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import {
@@ -20,6 +20,7 @@ import {
 } from '../../../extras/key-wrappers/passphrase-form.ts'
 import { BOX_NONCE_BYTES } from '../../../keys/secretbox.ts'
 import { onKeyCopy } from '../../../log/own-copies.ts'
+import { ANY_NUMBER, RANDOM } from '../../../port-rules.ts'
 import type { KeyWrapper, RandomSource } from '../../../ports.ts'
 import { nodeCipherSuite } from '../../keys/cipher-suite.ts'
 
@@ -42,6 +43,11 @@ export interface PassphraseWrapperOptions {
   /** The source of salts and nonces. Default: {@link systemRandom}. */
   readonly random?: RandomSource
   readonly [allowWeakScryptCost]?: true
+}
+
+const PASSPHRASE_OPTIONS: Rules<PassphraseWrapperOptions> = {
+  cost: optional(OBJECT),
+  random: optional(RANDOM),
 }
 
 // No person types a longer passphrase. Longer input is probably a file that was passed by mistake.
@@ -137,8 +143,12 @@ function createKeyCache(secret: Uint8Array): (stretch: Stretch) => Promise<Uint8
  * ```
  */
 export function passphraseWrapper(passphrase: string, options: PassphraseWrapperOptions = {}): KeyWrapper {
-  const { cost: wanted = DEFAULT_SCRYPT_COST, random = systemRandom } = options
-  const cost = copyArgument(wanted)
+  const { cost: wanted = DEFAULT_SCRYPT_COST, random = systemRandom } = readOptions(
+    'passphraseWrapper',
+    options,
+    PASSPHRASE_OPTIONS,
+  )
+  const cost = readOptions('passphraseWrapper: cost', wanted, { logN: ANY_NUMBER, r: ANY_NUMBER, p: ANY_NUMBER })
   const bounds = options[allowWeakScryptCost] === true ? 'weak' : 'strong'
   const secret = bytesOf(passphrase)
   if (!isAcceptedCost(cost, bounds)) {

@@ -3,10 +3,12 @@
 import { randomBytes } from 'node:crypto'
 import { realpath, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join, resolve, sep } from 'node:path'
-import { copyArgument } from '@leastwise/base'
+import { copyArgument, type Rules, readOptions, STRING } from '@leastwise/base'
 import { syncDirectory } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import { type RepairParts, type RepairReport, repairLog } from '../../../extras/repair/repair-log.ts'
+import { VERIFY_PARTS } from '../../../extras/repair/verify-log.ts'
+import { SIGNAL } from '../../../port-rules.ts'
 import type { LogFiles } from '../../../ports.ts'
 import { nodeFiles } from '../../disk/node-files.ts'
 import { guarded } from '../../disk/system-error.ts'
@@ -20,6 +22,17 @@ export interface RepairDirectoryOptions extends Omit<RepairParts, 'files' | 'tar
   readonly out: string
   /** The directory for intact entries that come after a gap. It must be empty or not exist. Its parent must exist. */
   readonly salvage: string
+}
+
+const REPAIR_OPTIONS: Rules<RepairDirectoryOptions> = {
+  directory: STRING,
+  out: STRING,
+  salvage: STRING,
+  clusterId: VERIFY_PARTS.clusterId,
+  logId: VERIFY_PARTS.logId,
+  keys: VERIFY_PARTS.keys,
+  lock: VERIFY_PARTS.lock,
+  signal: SIGNAL,
 }
 
 /** Resolves the symbolic links in a path, even if the last parts of the path do not exist yet. */
@@ -74,7 +87,7 @@ async function unfinished(path: string): Promise<Unfinished> {
  * @throws RangeError if two of the three directories are the same, or if one is inside another.
  */
 export async function repairDirectory(options: RepairDirectoryOptions): Promise<RepairReport> {
-  const { directory, out, salvage, ...parts } = copyArgument(options)
+  const { directory, out, salvage, ...parts } = readOptions('repairDirectory', copyArgument(options), REPAIR_OPTIONS)
   const paths = await Promise.all([directory, out, salvage].map(realPath))
   if (paths.some((one, at) => paths.some((other, nth) => nth !== at && `${one}${sep}`.startsWith(`${other}${sep}`)))) {
     throw new RangeError('log, result and salvage must be three directories, none of them in another one')
