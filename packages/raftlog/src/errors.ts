@@ -134,6 +134,11 @@ export const RAFT_LOG_ERROR_CODES = [
   // An unlock key was given, but the state is not locked. Cause: The state was created without a key, or its file was
   // replaced. Remedy: If you created it without a key, open it without one and call `lock`.
   'NOT_LOCKED',
+  // A snapshot cannot store your application's state, so the log keeps its events, and `lock` of a journal cannot erase
+  // a removed value. Cause: `evolve` has put a value into the state that is not plain data, such as `NaN` or an instance
+  // of a class. Remedy: Append an event that removes that value. Or raise `version`, and let `migrate` and `evolve`
+  // return plain data.
+  'STATE_NOT_KEPT',
   // Your application's states in a manager, or the state of a journal, would take more than 256 MiB. Cause: No event
   // removes data from a state. Or a state holds a value that is not plain data, such as an instance of a class, so the
   // log keeps all its events. Remedy: If the message names such a value, raise `version`, and let `migrate` and `evolve`

@@ -2,7 +2,7 @@ import { generateUnlockKey, memoryStore, openJournal } from '@leastwise/raftlog/
 import fc from 'fast-check'
 import { produce } from 'immer'
 import { expect, it } from 'vitest'
-import { warned } from '../../../packages/base/src/arguments/unchecked.ts'
+import { givenDeciderWarnings } from '../../../packages/raftlog/src/node/app-state/decider-warnings.ts'
 import { collectWarnings } from '../../support/warnings.ts'
 import { createDecider, emptyForum, expectedAfter, type ForumEvent, RESETS, type Style, UPDATES } from './reducers.ts'
 
@@ -101,7 +101,7 @@ it('a journal equals a plain fold in each style of reducer, or a small test has 
   const allWarnings = collectWarnings()
   const seen = { warned: 0, mixed: 0, honest: 0 }
   const property = fc.asyncProperty(STYLE, STEPS, async (style, steps) => {
-    warned.clear()
+    givenDeciderWarnings.clear()
     const earlier = allWarnings().length
     const warnings = (): string[] => allWarnings().slice(earlier)
     await runSmallTests(style)

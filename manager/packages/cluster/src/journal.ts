@@ -41,7 +41,7 @@ export async function openJournal<State, Event, Command>(
   const journal = await openInRaftlog(options).catch((error: unknown) => {
     throw toClusterError(error, 'DISK_FULL')
   })
-  return {
+  const converting: DeciderJournal<State, Command, Event> = {
     get state() {
       try {
         return journal.state
@@ -62,4 +62,6 @@ export async function openJournal<State, Event, Command>(
     close: journal.close,
     [Symbol.asyncDispose]: journal.close,
   }
+  // A logger must not print the decrypted state.
+  return Object.defineProperty(converting, 'state', { enumerable: false })
 }

@@ -233,7 +233,7 @@ export const CLUSTER_ERROR_CODES = [
   // The manager has not opened its state yet. Remedy: Try again in a moment.
   'STARTING',
   // A snapshot cannot store one of your application's states, so the log keeps that state's events. At 256 MiB, it
-  // refuses further ones. Only a process warning and the event `background-failed` have this code. Cause: `evolve` has
+  // refuses further ones. A manager reports it as a process warning and as `background-failed`. Cause: `evolve` has
   // put a value into the state that is not plain data, such as `NaN` or an instance of a class. Remedy: Commit an event
   // that removes the value. Or raise `version`, and let `migrate` and `evolve` return plain data.
   'STATE_NOT_KEPT',

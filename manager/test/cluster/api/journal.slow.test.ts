@@ -97,8 +97,8 @@ it("a journal's state is unchanged after the journal rejects an event that is no
 
 it('if a required option is missing, openJournal names the option in the error and creates no files', async () => {
   const place = join(directory, 'new')
-  await expect(sum({ directory: undefined as never })).rejects.toThrow(/^openJournal: directory is/)
-  await expect(sum({ directory: place, evolve: undefined as never })).rejects.toThrow(/^openJournal: evolve is/)
+  await expect(sum({ directory: undefined as never })).rejects.toThrow(/^openJournal: directory must be/)
+  await expect(sum({ directory: place, evolve: undefined as never })).rejects.toThrow(/^openJournal: evolve must be/)
   await expect(sum({ directory: place, initial: undefined as never })).rejects.toThrow(/undefined cannot be kept/)
   expect(readdirSync(directory)).toEqual([])
 })

@@ -1,0 +1,99 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { inspect } from 'node:util'
+import { generateUnlockKey, memoryStore, openJournal } from '@leastwise/raftlog/node'
+import pino from 'pino'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { collectWarnings } from '../../../support/warnings.ts'
+
+const unlockKey = generateUnlockKey()
+
+function newDirectory(): string {
+  const parent = mkdtempSync(join(tmpdir(), 'journal-'))
+  onTestFinished(() => rmSync(parent, { recursive: true, force: true }))
+  return join(parent, 'journal')
+}
+
+type Fields = Record<string, unknown>
+const merging = { initial: {} as Fields, evolve: (state: Fields, event: Fields): Fields => ({ ...state, ...event }) }
+
+describe.each([
+  ['a directory', () => ({ directory: newDirectory() })],
+  ['a store', () => ({ store: memoryStore() })],
+])('a journal in %s', (_, createPlace) => {
+  const withUrl = {
+    initial: null as URL | null,
+    evolve: (_url: URL | null, text: string): URL | null => (URL.canParse(text) ? new URL(text) : null),
+  }
+
+  it('refuses lock with its present key while it cannot erase', async () => {
+    collectWarnings()
+    const options = { ...createPlace(), ...withUrl, unlockKey }
+    await using journal = await openJournal(options)
+    await journal.append('https://example.com')
+    for (const spelling of [unlockKey, `${unlockKey}\n`])
+      await expect(journal.lock({ unlockKey: spelling })).rejects.toMatchObject({ code: 'STATE_NOT_KEPT' })
+    await journal.append('no URL')
+    await journal.lock({ unlockKey })
+  })
+
+  it('takes a new key although it cannot erase, and warns', async () => {
+    const warnings = collectWarnings('STATE_NOT_KEPT')
+    const options = { ...createPlace(), ...withUrl, unlockKey }
+    const next = { unlockKey: generateUnlockKey() }
+    const journal = await openJournal(options)
+    await journal.append('https://example.com')
+    await journal.lock(next)
+    expect(warnings().at(-1)).toContain('has its new unlock key')
+    await expect(journal.lock(next)).rejects.toMatchObject({ code: 'STATE_NOT_KEPT' })
+    await journal.close()
+    await using reopened = await openJournal({ ...options, ...next })
+    expect(reopened.state?.host).toBe('example.com')
+  })
+
+  it('shows its state to no logger', async () => {
+    await using journal = await openJournal({ ...createPlace(), ...merging, unlockKey })
+    await journal.append({ card: 'card-number' })
+    const lines = [JSON.stringify(journal), inspect(journal, { getters: true }), inspect({ ...journal })]
+    pino({}, { write: (line) => void lines.push(line) }).info({ journal })
+    expect(lines).toHaveLength(4)
+    expect(lines.join()).not.toContain('card-number')
+    expect(journal.state).toEqual({ card: 'card-number' })
+  })
+
+  it('gets a new field of initial after a snapshot, but no field that evolve has removed', async () => {
+    const evolve = ({ draft: _draft, ...state }: Fields, event: Fields): Fields => ({ ...state, ...event })
+    const options = { ...createPlace(), evolve, unlockKey }
+    const old = await openJournal({ ...options, initial: { draft: true } as Fields })
+    await old.append({ owner: 'ada' })
+    await old.lock({ unlockKey })
+    await old.close()
+
+    const initial: Fields = { draft: true, owner: 'nobody', tags: ['new'] }
+    const updated = await openJournal({ ...options, initial })
+    expect(updated.state).toEqual({ owner: 'ada', tags: ['new'] })
+    expect(updated.state['tags']).not.toBe(initial['tags'])
+    await updated.lock({ unlockKey })
+    await updated.close()
+    await using reopened = await openJournal({ ...options, initial })
+    expect(reopened.state).toEqual({ owner: 'ada', tags: ['new'] })
+  })
+
+  it('leaves the fields of a new version to migrate', async () => {
+    const options = { ...createPlace(), ...merging, unlockKey }
+    const old = await openJournal(options)
+    await old.append({ euros: 2 })
+    await old.lock({ unlockKey })
+    await old.close()
+    await using updated = await openJournal({ ...options, version: 2, initial: { cents: 0 } as Fields })
+    expect(updated.state).toEqual({ euros: 2 })
+  })
+
+  it('refuses an unknown option, also of lock', async () => {
+    const options = { ...createPlace(), ...merging }
+    await expect(openJournal({ ...options, unlockkey: unlockKey } as never)).rejects.toThrow('no option "unlockkey"')
+    await using journal = await openJournal({ ...options, unlockKey })
+    await expect(journal.lock({ unlockKey, erase: true } as never)).rejects.toThrow('no option "erase"')
+  })
+})
