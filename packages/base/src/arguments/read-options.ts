@@ -36,6 +36,15 @@ export function checkArgument(call: string, name: string, value: unknown, { expe
   if (!test(value)) throw wrongArgument(`${call}: ${name}`, expected, value)
 }
 
+/**
+ * Throws a `TypeError` if a call that verifies a peer has got further arguments, such as a role, which it would ignore.
+ * As a callback of `map`, it may get an index and the list.
+ */
+export function checkNoSurplusArgument(call: string, surplus: readonly unknown[]): void {
+  if (surplus.length === 0 || typeof surplus[0] === 'number') return
+  throw new TypeError(`${call} has got one argument too many; remove it, because it limits nothing`)
+}
+
 const OPTIONS: Rule = {
   expected: 'an object',
   test: (value) => typeof value === 'object' && value !== null && !Array.isArray(value) && !isThenable(value),

@@ -1,7 +1,7 @@
 import type { ClientRequest } from 'node:http'
 import type { Agent } from 'node:https'
-import { checkClientSettings, checkHasProperty, warnUnchecked } from '@leastwise/base'
-import { ClusterError, validateOptions } from '@leastwise/contract'
+import { checkClientSettings, checkHasProperty } from '@leastwise/base'
+import { ClusterError, refuseUndefinedOptions, validateOptions } from '@leastwise/contract'
 import { allowRoles, parseNodeId, parseZone, type Role } from '@leastwise/identity/internal'
 import {
   createUndiciAgents,
@@ -144,8 +144,7 @@ export function createServiceClients(
   })
 
   const nodeCallerOf = (call: string, { nodeId = '', zone, role }: AnyCallee): SharedClientResources => {
-    // A missing id is refused. Otherwise an `undefined` id would allow any node of the zone to answer.
-    if (nodeId === '') throw new TypeError(`${call}: nodeId is missing or empty; give the id of a node`)
+    if (nodeId === '') throw new TypeError(`${call}: nodeId is empty; give the id of a node`)
     const name = `${parseNodeId(nodeId)} ${role ?? ''} ${zone === undefined ? '' : parseZone(zone)}`
     nodeCallers ??= new LRUCache({ max: MAX_CACHED_NODE_AGENTS })
     const known = nodeCallers.get(name)?.()
@@ -157,14 +156,12 @@ export function createServiceClients(
   }
 
   const callerOf = (call: string, callee: AnyCallee): SharedClientResources => {
+    // An unset variable would otherwise let more nodes answer.
+    refuseUndefinedOptions(call, callee)
     if ('nodeId' in callee) return nodeCallerOf(call, callee)
     const { zone: given, role: named } = callee
     if (given === undefined && named === undefined)
       throw new TypeError(`${call}: give the zone or the role of the node that has to answer, or its nodeId`)
-    if ('zone' in callee && given === undefined)
-      warnUnchecked(`${call}: zone is undefined, so a node of any zone may answer; give one, or omit it`)
-    if ('role' in callee && named === undefined)
-      warnUnchecked(`${call}: role is undefined, so a worker may answer; give one, or omit it`)
     const zone = given === undefined ? null : parseZone(given)
     const role = named ?? 'worker'
     const name = `${role} ${zone ?? ''}`

@@ -1,6 +1,6 @@
 import { AsyncResource } from 'node:async_hooks'
 import { type SecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'
-import { copyArgument, isError, warnOfExtraArgument } from '@leastwise/base'
+import { checkNoSurplusArgument, copyArgument, isError } from '@leastwise/base'
 import {
   asError,
   ClusterError,
@@ -165,8 +165,8 @@ export function createServiceTls(
         serve: (server) => serveEachListen(server, () => own.serve(server, options)),
       })
     },
-    peerOf: (connection, extra?: unknown) => {
-      warnOfExtraArgument('tls.peerOf', extra, 'omit it, and check the result')
+    peerOf: (connection, ...surplus: readonly unknown[]) => {
+      checkNoSurplusArgument('tls.peerOf', surplus)
       checkArgument('tls.peerOf', 'connection', connection, 'an object')
       if ('getAuthContext' in connection) return connections.peerOn(socketOfGrpcCall(connection) ?? undefined)
       return connections.peerOn(connection instanceof TLSSocket ? connection : connection.socket)

@@ -5,11 +5,12 @@
 
 import type { Socket } from 'node:net'
 import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
-import { checkNotPolluted, copySettings } from '@leastwise/base'
+import { copySettings, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { onDrainNotice } from './drain-session.ts'
 import type { Dialer, HotTls } from './hot-tls-types.ts'
 import { type GrpcCredentials, onGrpcSession, replaceGrpcHandshake, watchGrpcCall } from './private-fields.ts'
 import type { ManagerServerName } from './tls-options.ts'
+import { SERVER_NAME } from './tls-rules.ts'
 import { whenAdmitted } from './when-admitted.ts'
 
 /** The methods of a channel of `@grpc/grpc-js` that {@link hotGrpcChannel} forwards to its current inner channel. */
@@ -49,6 +50,8 @@ export interface HotGrpcOptions {
   readonly channel?: Readonly<Record<string, string | number>>
 }
 
+const CHANNEL_RULES: Rules<HotGrpcOptions> = { target: STRING, servername: SERVER_NAME, channel: optional(OBJECT) }
+
 /**
  * Creates a channel for `@grpc/grpc-js` that always uses the current identity of `hot`. Pass it to a client as the
  * option `channelOverride`. After the identity has changed, calls use new connections, and old connections close when
@@ -61,7 +64,7 @@ export function hotGrpcChannel<Channel extends GrpcChannel>(
   grpc: GrpcModule<Channel>,
   options: HotGrpcOptions,
 ): Channel {
-  return createGrpcChannel(hot, grpc, options)
+  return createGrpcChannel(hot, grpc, readOptions('hotGrpcChannel', options, CHANNEL_RULES))
 }
 
 /** Does the work of {@link hotGrpcChannel}, also for a client without a certificate. */
@@ -70,7 +73,6 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
   grpc: GrpcModule<Channel>,
   options: HotGrpcOptions,
 ): Channel {
-  checkNotPolluted('servername')
   const { target, servername = 'swarm-manager', channel = {} } = copySettings(options)
   const open = (): InnerChannel<Channel> => {
     const replaceIfCurrent = (): void => {

@@ -17,8 +17,8 @@ export interface SwappableServer {
 export interface HotTlsOptions {
   /**
    * Called once for every connection, after its handshake and before any use. It should verify the peer with
-   * {@link peerOf}, and register the connection in a {@link ConnectionRegistry}, so that an eviction finds it. The
-   * connection is closed if it throws or returns a promise.
+   * {@link peerOf}, and register the connection in a {@link ConnectionRegistry}, so that an eviction finds it. It
+   * admits the peer by returning `true` or nothing. Any other result, or a throw, closes the connection.
    *
    * @param side - Whether this process is the server or the client of the connection.
    */
@@ -74,7 +74,7 @@ export interface HotTls {
   readonly clientOptions: (servername?: ManagerServerName, protocols?: readonly AlpnProtocol[]) => ConnectionOptions
   /**
    * Opens a TLS connection with the current identity, and verifies the server as {@link clientContextOptions} does. The
-   * option `admit` is called after the handshake. If it throws, the connection fails with that error.
+   * option `admit` is called after the handshake. If it refuses, the connection fails with its error.
    */
   readonly dial: (options: DialOptions) => TLSSocket
   /**

@@ -49,6 +49,9 @@ export type DialSettings = Pick<
   Extract<(typeof CONTEXT_SETTINGS)[number] | (typeof SOCKET_SETTINGS)[number], keyof ConnectionOptions>
 >
 
+/** The names of all {@link DialSettings}. */
+export const DIAL_SETTINGS: readonly string[] = [...CONTEXT_SETTINGS, ...SOCKET_SETTINGS]
+
 const pick = (from: object, names: readonly string[]): object =>
   Object.fromEntries(
     names.flatMap((name) => {
@@ -64,7 +67,7 @@ const pick = (from: object, names: readonly string[]): object =>
 export const contextSettingsOf = (from: object): SecureContextOptions => pick(from, CONTEXT_SETTINGS)
 
 /** Extracts the {@link DialSettings} from the options of a request or a pool. */
-export const dialSettingsOf = (from: object): DialSettings => pick(from, [...CONTEXT_SETTINGS, ...SOCKET_SETTINGS])
+export const dialSettingsOf = (from: object): DialSettings => pick(from, DIAL_SETTINGS)
 
 /**
  * Merges the application's TLS settings into this package's context options. The settings cannot enable TLS below 1.2,

@@ -1,34 +1,24 @@
-// Checks the role and the zone that an application requires of a client in `identity.peerOf(request, wanted)`.
+// Reads the role and the zone that an application requires of a client in `identity.peerOf(request, wanted)`.
 
-import { checkOptions } from '@leastwise/base'
-import type { Role } from '../../../certificate/node-identity.ts'
-import { IdentityError } from '../../../errors.ts'
-import { checkRole, checkZone } from '../../../helpers/argument-checks.ts'
-import { type Authorizer, allowRoles } from '../../../verifying/authorizer.ts'
-import { TYPES } from '../given-files.ts'
+import { checkArgument, checkNoSurplusArgument, limit, type Rules, readOptions } from '@leastwise/base'
+import { ROLE, ZONE } from '../../../helpers/rules.ts'
+import type { PeerLimits } from '../../../verifying/peer-limits.ts'
 
-/** The role and the zone that a server requires of its client. */
-interface WantedPeer {
-  readonly role?: Role
-  readonly zone?: string
-}
+const CALL = 'identity.peerOf'
 
-/**
- * Returns the check of `identity.peerOf`. It refuses `{}`, and a field that is `undefined` by mistake. Otherwise each
- * node would pass.
- */
-export function allowPeer(wanted: Role | WantedPeer): Authorizer {
-  if (typeof wanted !== 'object') return allowRoles(wanted)
-  const { role, zone } = checkOptions('identity.peerOf', wanted, { role: 'anything?', zone: 'anything?' }, TYPES)
-  // The role may be left out only if a zone is given.
-  if ('role' in wanted || !('zone' in wanted)) checkRole('role', role)
-  if ('zone' in wanted) checkZone('zone', zone)
-  return (peer) => {
-    if (role !== undefined) allowRoles(role)(peer)
-    if (zone !== undefined && peer.zone !== zone)
-      throw new IdentityError(
-        'PEER_WRONG_ZONE',
-        `only nodes of the zone ${zone} are allowed; join with a token for that zone`,
-      )
-  }
+type WantedPeer = Pick<PeerLimits, 'role' | 'zone'>
+
+const WANTED_PEER_RULES: Rules<WantedPeer> = { role: limit(ROLE), zone: limit(ZONE) }
+
+/** Only an omitted argument lets each node pass. `undefined` and `{}` are refused, because a limit was lost there. */
+export function readWantedPeer(argumentsAfterRequest: readonly unknown[]): WantedPeer {
+  const [wanted, ...surplus] = argumentsAfterRequest
+  // As a callback of `map`, the call gets an index and the list.
+  const isCalledByMap = typeof wanted === 'number' && Array.isArray(surplus[0])
+  if (argumentsAfterRequest.length === 0 || isCalledByMap) return {}
+  checkNoSurplusArgument(CALL, surplus)
+  const isRoleAlone = typeof wanted !== 'object'
+  const wantedPeer = readOptions(CALL, (isRoleAlone ? { role: wanted } : wanted) as WantedPeer, WANTED_PEER_RULES)
+  if (wantedPeer.zone === undefined) checkArgument(CALL, 'role', wantedPeer.role, ROLE)
+  return wantedPeer
 }

@@ -2,23 +2,20 @@
 // a node or a zone, so that a malicious worker cannot pose as its server.
 
 import type { PeerCertificate } from 'node:tls'
-import { checkOptions } from '@leastwise/base'
+import { readOptions } from '@leastwise/base'
 import { parseCertificate } from '../../../certificate/certificate.ts'
-import { type Role, roleName } from '../../../certificate/node-identity.ts'
+import { roleName } from '../../../certificate/node-identity.ts'
 import { IdentityError } from '../../../errors.ts'
-import { checkNodeId, checkRole, checkZone } from '../../../helpers/argument-checks.ts'
+import { hasPeerLimits, PEER_LIMIT_RULES, type PeerLimits } from '../../../verifying/peer-limits.ts'
 import type { ManagerServerName } from '../../tls/tls-options.ts'
 import { certifiedZone } from '../certified-zone.ts'
-import { TYPES } from '../given-files.ts'
 
-/** What a client requires of its server. */
-export interface WantedServer {
-  readonly role?: Role
-  readonly nodeId?: string
-  readonly zone?: string
+/** Checks the argument that names a server. The default is any manager. */
+export function readWantedServer(call: string, server: PeerLimits = { role: 'manager' }): PeerLimits {
+  const wantedServer = readOptions(call, server, PEER_LIMIT_RULES)
+  if (!hasPeerLimits(wantedServer)) throw new TypeError(`${call}: give the role, the zone or the nodeId of the server`)
+  return wantedServer
 }
-
-export const WANTED_SERVER_OPTIONS = { role: 'a string?', nodeId: 'a string?', zone: 'a string?' } as const
 
 /** The TLS options with which a client accepts only the wanted server. */
 interface ServerChecks {
@@ -27,18 +24,10 @@ interface ServerChecks {
 }
 
 /** Each wanted server has its own pool, because a connection is checked only when it is opened. */
-export const poolKeyOf = ({ role, nodeId, zone }: WantedServer): string => JSON.stringify([role, nodeId, zone])
+export const poolKeyOf = ({ role, nodeId, zone }: PeerLimits): string => JSON.stringify([role, nodeId, zone])
 
-/** @param call - The name of the calling method, for error messages. */
-export function checksFor(call: string, server: WantedServer): ServerChecks {
-  const { role, nodeId, zone } = checkOptions(call, server, WANTED_SERVER_OPTIONS, TYPES)
-  // A field that is `undefined` by mistake is refused. Otherwise the client would accept more servers.
-  if ('zone' in server) checkZone('zone', zone)
-  // Without a role and a zone, the id is required.
-  const lacksRoleAndZone = (role ?? zone) === undefined
-  if ('nodeId' in server || lacksRoleAndZone) checkNodeId('nodeId', nodeId)
-  // `role: undefined` is allowed only beside an id, because the id already names one server.
-  if (role !== undefined || ('role' in server && nodeId === undefined)) checkRole('role', role)
+/** Takes a result of {@link readWantedServer}. */
+export function checksFor({ role, nodeId, zone }: PeerLimits): ServerChecks {
   // The role is checked through the TLS server name. `swarm-node` stands for either role.
   const servername = role === undefined ? 'swarm-node' : roleName(role)
   if (nodeId === undefined && zone === undefined) return { servername }

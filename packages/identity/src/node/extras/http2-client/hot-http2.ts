@@ -8,11 +8,12 @@ import {
   connect,
   type OutgoingHttpHeaders,
 } from 'node:http2'
-import { checkNotPolluted, copySettings } from '@leastwise/base'
+import { copySettings, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
 import { readableAfterClose, resetsApart } from '@leastwise/base/node'
 import { onDrainNotice } from '../../tls/drain-session.ts'
 import type { HotTls } from '../../tls/hot-tls-types.ts'
 import type { ManagerServerName } from '../../tls/tls-options.ts'
+import { SERVER_NAME } from '../../tls/tls-rules.ts'
 
 /** Options of {@link hotHttp2}. */
 export interface HotHttp2Options {
@@ -20,6 +21,8 @@ export interface HotHttp2Options {
   readonly servername?: ManagerServerName
   readonly session?: Omit<ClientSessionOptions, 'createConnection' | 'protocol'>
 }
+
+const HTTP2_RULES: Rules<HotHttp2Options> = { servername: SERVER_NAME, session: optional(OBJECT) }
 
 /**
  * An HTTP/2 client for one server, which sends new requests over one session at a time. connect-node accepts it as the
@@ -117,8 +120,7 @@ function countRequests(session: ClientHttp2Session, authority: string, giveUp: (
  */
 export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2Options = {}): HotHttp2 {
   const url = new URL(authority)
-  checkNotPolluted('servername')
-  const { servername, session: settings } = copySettings(options)
+  const { servername, session: settings } = copySettings(readOptions('hotHttp2', options, HTTP2_RULES))
   let current: CountedSession | null = null
 
   const dial = () => {

@@ -1,15 +1,18 @@
 // TLS for a server whose clients are operators, who are people with certificates of their own kind.
 
 import type { TLSSocket, TlsOptions } from 'node:tls'
-import { PEER_CHECKS, warnOfIgnored } from '@leastwise/base'
+import { NOW, type Rules, readNow, readOptions, SHARED_BY_PURE_CALLS, STRING } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import { type OperatorIdentity, verifyOperator } from '../../../extras/operators/verify-operator.ts'
+import { ROOTS } from '../../../helpers/rules.ts'
 import { systemVerifier } from '../../keys/signer.ts'
 import { admitUntilEnd, certificateOf, type PeerTrust, presentedChain } from '../../tls/peer-of.ts'
 import { serverContextOptions, type TlsIdentity } from '../../tls/tls-options.ts'
 
 /** Options of {@link operatorOf}: the trusted roots, the cluster id and the current time. */
 export type OperatorTrust = Pick<PeerTrust, 'roots' | 'clusterId' | 'now'>
+
+const OPERATOR_TRUST_RULES: Rules<OperatorTrust> = { roots: ROOTS, clusterId: STRING, now: NOW }
 
 /**
  * Returns the TLS options of a manager's server for operators. TLS refuses clients without a certificate from the
@@ -34,10 +37,9 @@ export const operatorServerOptions = (identity: TlsIdentity): TlsOptions => ({
  *   the connection has closed. Destroy the socket after an error.
  */
 export function operatorOf(socket: TLSSocket, trust: OperatorTrust): OperatorIdentity {
-  // Other calls take limits such as `role` or `authorize`. This one ignores them, so it warns an application that gives
-  // one.
-  warnOfIgnored('operatorOf', trust, PEER_CHECKS, 'omit it, and check the result')
-  const { roots, clusterId, now } = trust
+  const options = readOptions('operatorOf', trust, OPERATOR_TRUST_RULES, SHARED_BY_PURE_CALLS)
+  const { roots, clusterId } = options
+  const now = readNow(options)
   const certificate = certificateOf(socket)
   const chain = certificate === null ? [] : presentedChain(certificate)
   const operator = verifyOperator(chain, { roots, clusterId, now, verifier: systemVerifier, digest: systemDigest })

@@ -3,12 +3,14 @@
 
 import { once } from 'node:events'
 import { connect } from 'node:tls'
+import { ANYTHING, having, NOW, type Rules, readNow, readOptions, SHARED_BY_PURE_CALLS, STRING } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import type { ClusterId } from '../../../certificate/node-identity.ts'
 import { IdentityError } from '../../../errors.ts'
 import { selfIssuedBridges } from '../../../extras/phased-rotation/self-issued-bridges.ts'
+import { CERTIFICATES, ROOTS } from '../../../helpers/rules.ts'
 import { systemVerifier } from '../../keys/signer.ts'
-import { managerBehind } from '../../tls/manager-check.ts'
+import { verifyServer } from '../../tls/manager-check.ts'
 import { certificateOf, presentedChain } from '../../tls/peer-of.ts'
 import { anonymousContextOptions, type ManagerServerName } from '../../tls/tls-options.ts'
 
@@ -28,6 +30,18 @@ export interface LearnBridgesOptions {
   readonly signal: AbortSignal
 }
 
+const BRIDGE_RULES: Rules<LearnBridgesOptions> = {
+  host: STRING,
+  // Node checks the port.
+  port: ANYTHING,
+  servername: STRING,
+  trustBundle: CERTIFICATES,
+  roots: ROOTS,
+  clusterId: { expected: 'a cluster id or null', test: (id) => id === null || STRING.test(id) },
+  now: NOW,
+  signal: having('aborted', 'an AbortSignal'),
+}
+
 /**
  * Fetches the cross-signed roots from the certificate chain of a manager that TLS has refused. It returns only those
  * that a trusted root has signed.
@@ -41,8 +55,10 @@ export interface LearnBridgesOptions {
  * @throws the reason of `signal`, or the error of the connection.
  */
 export async function learnBridges(options: LearnBridgesOptions): Promise<readonly Certificate[]> {
-  const { host, port, servername, trustBundle, clusterId, now, signal } = options
-  const roots = [...options.roots]
+  const settings = readOptions('learnBridges', options, BRIDGE_RULES, SHARED_BY_PURE_CALLS)
+  const { host, port, servername, trustBundle, clusterId, signal } = settings
+  const roots = [...settings.roots]
+  const now = readNow(settings)
   signal.throwIfAborted()
   const socket = connect({
     ...anonymousContextOptions(trustBundle, servername, {}, ['h2']),
@@ -59,7 +75,7 @@ export async function learnBridges(options: LearnBridgesOptions): Promise<readon
     if (presented === null)
       throw new IdentityError('PEER_CHAIN_INVALID', 'the peer presents no certificate; connect to a manager')
     // This throws unless the chain leads to a trusted root, and belongs to a manager.
-    managerBehind(presented, { roots, clusterId, now })
+    verifyServer(presented, { roots, clusterId, now, role: 'manager' })
     return selfIssuedBridges(presentedChain(presented), { roots, now, verifier: systemVerifier })
   } catch (error) {
     signal.throwIfAborted()

@@ -1,11 +1,12 @@
 // Tells a root rotation whether the peer of a connection already has a certificate from the new root.
 
 import type { TLSSocket } from 'node:tls'
+import { readNow, readOptions, SHARED_BY_PURE_CALLS } from '@leastwise/base'
 import { observePresented } from '../../../extras/phased-rotation/observe.ts'
 import type { RootObservation } from '../../../rotation/rotation-messages.ts'
 import { systemVerifier } from '../../keys/signer.ts'
 import { provenChainOf } from '../../tls/kept-verification.ts'
-import { certificateOf, type PeerTrust, presentedChain } from '../../tls/peer-of.ts'
+import { CONNECTION_TRUST_RULES, certificateOf, type PeerTrust, presentedChain } from '../../tls/peer-of.ts'
 
 /**
  * Returns under which root the peer of a connection has its certificate, for tracking a root rotation. It calls
@@ -19,8 +20,11 @@ import { certificateOf, type PeerTrust, presentedChain } from '../../tls/peer-of
  */
 export function observePeer(
   socket: TLSSocket,
-  { roots, clusterId, now, verifier = systemVerifier }: PeerTrust,
+  trust: Omit<PeerTrust, 'nodeId' | 'role' | 'zone'>,
 ): RootObservation | null {
+  const options = readOptions('observePeer', trust, CONNECTION_TRUST_RULES, SHARED_BY_PURE_CALLS)
+  const { roots, clusterId, verifier = systemVerifier } = options
+  const now = readNow(options)
   const presentedLeaf = certificateOf(socket)
   if (presentedLeaf === null) return null
   // The chain that `peerOf` has verified is preferred. Without one, the chain is read from the socket.
