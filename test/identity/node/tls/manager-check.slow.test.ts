@@ -22,7 +22,7 @@ import {
   viewOf,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
-import { managerBehind } from '../../../../packages/identity/src/node/tls/manager-check.ts'
+import { verifyServer } from '../../../../packages/identity/src/node/tls/manager-check.ts'
 import {
   type TestCluster,
   type TestNode,
@@ -92,8 +92,8 @@ describe('a server that poses as a manager', () => {
     const socket = await dial(port, { ca: cluster.root.pem, checkServerIdentity: () => undefined })
     const rules = { roots: [cluster.root], clusterId: cluster.clusterId, now: Date.now() }
     const presented = socket.getPeerCertificate(true)
-    expect(() => managerBehind(presented, rules)).toThrowCode('PEER_WRONG_ROLE')
-    expect(managerBehind(presented, { ...rules, role: 'worker' }).nodeId).toBe(worker.nodeId)
+    expect(() => verifyServer(presented, { ...rules, role: 'manager' })).toThrowCode('PEER_WRONG_ROLE')
+    expect(() => verifyServer(presented, { ...rules, role: 'worker' }, { nodeId: worker.nodeId })).not.toThrow()
   })
 
   it('is refused if it is a manager of another cluster under the same root', async () => {

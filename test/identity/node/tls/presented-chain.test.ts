@@ -1,7 +1,7 @@
 import type { DetailedPeerCertificate } from 'node:tls'
 import { type Certificate, MAX_TRUST_BUNDLE_ROOTS } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { managerBehind } from '../../../../packages/identity/src/node/tls/manager-check.ts'
+import { verifyServer } from '../../../../packages/identity/src/node/tls/manager-check.ts'
 import { presentedChain } from '../../../../packages/identity/src/node/tls/peer-of.ts'
 import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
 
@@ -23,10 +23,10 @@ describe('the chain that a peer presents', () => {
   })
   const roots = (count: number): Certificate[] => Array<Certificate>(count).fill(other.root)
   const verify = (trusted: Certificate, ...chain: readonly Certificate[]) =>
-    managerBehind(show(...chain), { roots: [trusted], clusterId: own.clusterId, now: own.now })
+    verifyServer(show(...chain), { roots: [trusted], clusterId: own.clusterId, now: own.now, role: 'manager' })
 
   it('may be followed by the roots of a whole bundle, and by no more', () => {
-    expect(verify(own.root, leaf, ...roots(2 + MAX_TRUST_BUNDLE_ROOTS)).role).toBe('manager')
+    expect(() => verify(own.root, leaf, ...roots(2 + MAX_TRUST_BUNDLE_ROOTS))).not.toThrow()
     expect(() => presentedChain(show(leaf, ...roots(3 + MAX_TRUST_BUNDLE_ROOTS)))).toThrowCode('PEER_CHAIN_INVALID')
   })
 

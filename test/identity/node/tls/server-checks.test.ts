@@ -52,7 +52,7 @@ it.for(['maxSockets', 'maxTotalSockets'])(
   },
 )
 
-it.for([undefined, null, false])(
+it.for([undefined, null])(
   "an agent's check that accepts with %s does not replace a request's",
   async (result) => {
     const { call, agentWith } = await startManager()

@@ -1,7 +1,7 @@
 import { createServer, type DetailedPeerCertificate, type TLSSocket } from 'node:tls'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { followingServerOptions } from '../../../../packages/identity/src/node/blocks/identity/following-server-options.ts'
-import { managerBehind } from '../../../../packages/identity/src/node/tls/manager-check.ts'
+import { verifyServer } from '../../../../packages/identity/src/node/tls/manager-check.ts'
 import { certificateOf } from '../../../../packages/identity/src/node/tls/peer-of.ts'
 import { watchGrpcCall } from '../../../../packages/identity/src/node/tls/private-fields.ts'
 import { createUndiciAgents } from '../../../../packages/identity/src/node/tls/undici-agents.ts'
@@ -18,12 +18,12 @@ describe('the certificates of a TLS peer', () => {
   })
 
   it("prove no manager if the host's authorizer refuses", () => {
-    const rules = { roots: [cluster.root], clusterId: cluster.clusterId, now: cluster.now }
+    const rules = { roots: [cluster.root], clusterId: cluster.clusterId, now: cluster.now, role: 'manager' } as const
     const authorize = (): never => {
       throw new Error('not this manager')
     }
-    expect(managerBehind(presented, rules).nodeId).toBe(nodeId)
-    expect(() => managerBehind(presented, { ...rules, authorize })).toThrow('not this manager')
+    expect(() => verifyServer(presented, rules, { nodeId })).not.toThrow()
+    expect(() => verifyServer(presented, rules, { authorize })).toThrow('not this manager')
   })
 })
 
@@ -49,7 +49,7 @@ it('a handshake makes a server follow the identity only once, and only if it has
     { serverOptions: () => ({}), serve } as never,
     { watchServer: vi.fn() } as never,
   )
-  const options = following.create()
+  const options = following.create(true)
   const own = createServer(options)
   for (const server of [undefined, createServer(), own, own]) options.SNICallback?.call({ server }, 'name', vi.fn())
   expect(serve.mock.calls.map(([server]) => server === own)).toEqual([true])

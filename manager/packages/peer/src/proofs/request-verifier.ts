@@ -1,4 +1,4 @@
-import { awaitUnlessAborted, type Clock, copyArgument } from '@leastwise/base'
+import { awaitUnlessAborted, type Clock, checkNoSurplusArgument, copyArgument } from '@leastwise/base'
 import {
   asError,
   ClusterError,
@@ -210,7 +210,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
     return { signer, claims, origins, url, uploadAgeMs }
   }
 
-  const peerOf: RequestVerifier['peerOf'] = async (given, passed) => {
+  const peerOf: RequestVerifier['peerOf'] = async (given, passed, ...surplus: readonly unknown[]) => {
+    checkNoSurplusArgument('http.peerOf', surplus)
     const settings = passed === undefined ? {} : validatePeerOfOptions(copyArgument(passed))
     const { onRefused, origin } = settings
     const origins = origin === undefined ? options.origins : parseOrigins('http.peerOf', origin)
