@@ -29,10 +29,9 @@ decision('identity.peerOf refuses another role', async () => {
   return {
     bad: { role: 'manager' },
     good: { role: 'worker' },
-    run: (given) => callWith(server.peerOf, request, given.role, Reflect.get(given, 'argument')),
+    run: (given) => callWith(server.peerOf, request, given.role, ...('argument' in given ? [given.argument] : [])),
     more: { 'role: a predicate': { role: () => false } },
     foreign: { argument: 'pay' },
-    accepts: { 'role: omitted, undefined, misspelt': 'warns' },
   }
 })
 

@@ -21,10 +21,10 @@ import {
   viewWith,
   worker,
 } from './support/cluster.ts'
-import { callWith, decision } from './support/decision.ts'
+import { callWith, callWithSurplus, decision } from './support/decision.ts'
+import { OTHER_SERVERS } from './support/members.ts'
 import { pass, refuse, returnedRefusals } from './support/mistakes.ts'
 import { isServed, listen, respond } from './support/network.ts'
-import { optional, returned } from './support/reasons.ts'
 
 const serverOf = ({ tls }: typeof worker) =>
   createServer({ ...node.serverContextOptions(tls), ALPNProtocols: ['http/1.1'] }, respond)
@@ -52,8 +52,19 @@ for (const [what, change] of Object.entries({
     return {
       bad: { ...trust, ...change },
       good: trust,
-      run: (options) => callWith(node.peerOf, socket, options, Reflect.get(options, 'argument')),
+      run: (given) => callWithSurplus(node.peerOf, [socket], given),
       foreign: { ...CHECKS, argument: 'manager' },
+    }
+  })
+
+for (const [field, bad] of OTHER_SERVERS)
+  decision(`peerOf refuses a client with another ${field}`, async () => {
+    const socket = await connection()
+    return {
+      bad,
+      good: { role: 'worker', zone: 'web', nodeId: worker.peer.nodeId },
+      run: (limits) => node.peerOf(socket, { ...trust, ...limits }),
+      accepts: { [`${field}: omitted`]: 'optional' },
     }
   })
 
@@ -65,7 +76,7 @@ decision('svidOf refuses an evicted node', async () => {
     run: (options) => node.svidOf(socket, options),
     more: wrongEvictions(worker),
     foreign: { ...CHECKS, spiffeId: 'spiffe://shop.test/pay', trustDomain: 'other.test' },
-    accepts: { ...optional('evictions', 'null'), 'evictions: no view': 'warns' },
+    accepts: { 'evictions: omitted': 'optional' },
   }
 })
 
@@ -76,10 +87,12 @@ const open = {
   whenStale: 'refuse' as const,
   authorize: pass,
 }
-const throughGate = (socket: TLSSocket) => (options: typeof open) => {
-  using gate = node.createPeerGate(options)
-  return callWith(gate.peerOf, socket, Reflect.get(options, 'argument'))
-}
+const throughGate =
+  (socket: TLSSocket) =>
+  ({ argument, ...options }: typeof open & { argument?: unknown }) => {
+    using gate = node.createPeerGate(options)
+    return callWith(gate.peerOf, socket, argument)
+  }
 
 decision('a peer gate refuses a peer that its authorizer refuses', async () => ({
   bad: { ...open, authorize: refuse },
@@ -87,21 +100,19 @@ decision('a peer gate refuses a peer that its authorizer refuses', async () => (
   run: throughGate(await connection()),
   more: returnedRefusals('authorize'),
   foreign: { ...CHECKS, argument: 'manager' },
-  accepts: { ...optional('authorize'), ...returned('authorize') },
+  accepts: { 'authorize: omitted': 'optional' },
 }))
 
 decision('a peer gate refuses each peer while the list is stale', async () => ({
   bad: { ...open, evictions: hold(noEvictions) },
   good: open,
   run: throughGate(await connection()),
-  accepts: { 'whenStale: omitted, undefined, misspelt': 'warns' },
 }))
 
 const AUTHORIZER = {
   bad: { authorize: refuse },
   good: { authorize: pass },
   more: returnedRefusals('authorize'),
-  accepts: { ...returned('authorize'), 'authorize: async': 'warns' },
 } as const
 
 decision('a connection registry binds no refused peer', {
@@ -131,7 +142,7 @@ decision('hotTls serves no peer that admit refuses', {
   },
   more: returnedRefusals('admit'),
   foreign: CHECKS,
-  accepts: { ...optional('admit'), ...returned('admit') },
+  accepts: { 'admit: omitted': 'optional' },
 })
 
 for (const [call, optionsFor] of Object.entries({
@@ -144,8 +155,8 @@ for (const [call, optionsFor] of Object.entries({
   decision<typeof AUTHORIZER.bad>(`${call} calls no server that its authorizer refuses`, {
     ...AUTHORIZER,
     run,
-    foreign: { ...LIMITS, admit: refuse },
-    accepts: { ...optional('authorize'), ...returned('authorize') },
+    foreign: { ...LIMITS, role: 'worker', admit: refuse },
+    accepts: { 'authorize: omitted': 'optional' },
   })
 
   decision<node.ManagerTrust>(`${call} calls no evicted server`, {
@@ -153,7 +164,7 @@ for (const [call, optionsFor] of Object.entries({
     good: { evictions: hold() },
     run,
     more: wrongEvictions(manager),
-    accepts: { ...optional('evictions', 'null'), 'evictions: no view': 'warns' },
+    accepts: { 'evictions: omitted': 'optional' },
   })
 }
 

@@ -147,7 +147,7 @@ describe('gRPC with an identity', () => {
     expect(() => worker.serveGrpc(wrong({}), new grpc.Server())).toThrow('identity.serveGrpc: give the module')
     expect(() => worker.serveGrpc(grpc, wrong({}))).toThrow('identity.serveGrpc: give a server of gRPC')
     const withAdmit = [grpc, new grpc.Server(), { admit: () => false }]
-    expect(() => void Reflect.apply(worker.serveGrpc, null, withAdmit)).toThrow('takes no options')
+    expect(() => void Reflect.apply(worker.serveGrpc, null, withAdmit)).toThrow('has no option "admit"')
     expect(() => worker.grpcChannel(wrong({}), { target })).toThrow('identity.grpcChannel: give the module')
     expect(() => worker.grpcChannel(grpc, wrong({}))).toThrow('target is undefined')
     expect(() => worker.grpcChannel(grpc, wrong({ target, area: 'web' }))).toThrow('has no option "area"')

@@ -193,8 +193,10 @@ const REFUSING_CHECKS: readonly (readonly [() => unknown, RegExp])[] = [
   [() => new Error('not pinned'), /not pinned/],
   [throwing(new Error('not pinned')), /not pinned/],
   [throwing(undefined), /not an Error was thrown/],
-  [() => true, /returned true or a promise/],
-  [async () => await Promise.reject(new Error('not pinned')), /returned true or a promise/],
+  [() => true, /neither undefined nor an error/],
+  [() => false, /neither undefined nor an error/],
+  [() => '', /neither undefined nor an error/],
+  [async () => await Promise.reject(new Error('not pinned')), /neither undefined nor an error/],
 ]
 
 async function tryOwnCheck(way: Way): Promise<void> {

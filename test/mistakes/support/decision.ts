@@ -101,3 +101,13 @@ export function decision<Input extends object>(
 /** Calls a function with arguments that its type forbids. */
 export const callWith = (call: (...given: never[]) => unknown, ...given: readonly unknown[]): unknown =>
   Reflect.apply(call, undefined, given)
+
+/** Calls a function with its options last. Their field `argument` becomes a surplus argument, if they have it. */
+export function callWithSurplus(
+  call: (...given: never[]) => unknown,
+  first: readonly unknown[],
+  given: object,
+): unknown {
+  const { argument, ...options } = given as { readonly argument?: unknown }
+  return callWith(call, ...first, options, ...('argument' in given ? [argument] : []))
+}

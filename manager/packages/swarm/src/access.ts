@@ -1,5 +1,5 @@
 import { type ContextKey, createContextKey, type HandlerContext, type Interceptor } from '@connectrpc/connect'
-import { runAuthorizer } from '@leastwise/base'
+import { checkSynchronous, runAuthorizer, wrongArgument } from '@leastwise/base'
 import { type Authorizer, IdentityError, type PeerIdentity } from '@leastwise/identity/internal'
 import { SwarmError } from './errors.ts'
 import type { NodeRole } from './node-description.ts'
@@ -65,7 +65,7 @@ export const RENEWAL_METHODS: ReadonlySet<string> = new Set([
 
 /** The rules for callers that have a certificate. */
 export interface AccessRules {
-  /** Authorizes a caller with a certificate. Throws to refuse. */
+  /** Authorizes a caller with a certificate. It admits by returning `true` or nothing. */
   readonly authorize: Authorizer
   /** Authorizes the {@link RENEWAL_METHODS}. Usually `mayRenew` of `@leastwise/identity`. Default: `authorize`. */
   readonly authorizeRenewal?: Authorizer
@@ -209,6 +209,15 @@ export function requireCaller(context: HandlerContext): PeerIdentity {
   if (caller === null)
     throw new SwarmError('CALLER_ANONYMOUS', 'this call needs a client certificate, join the cluster first')
   return caller
+}
+
+/** Reads the result of the host's `identify`. Any other value than a peer or `null` would pass for a peer. */
+export function toIdentifiedPeer(result: unknown): PeerIdentity | null {
+  if (result === null) return null
+  checkSynchronous('identify', result)
+  const { nodeId } = Object(result) as Partial<PeerIdentity>
+  if (typeof nodeId !== 'string') throw wrongArgument('the result of identify', 'a result of peerOf', result)
+  return result as PeerIdentity
 }
 
 /** Whether the host's authorizer accepts the peer. */

@@ -142,7 +142,7 @@ const inUndici = (options: object): Client =>
   withFetch(() => new undici.Agent({ connect: undici.buildConnector(options) }))
 
 /** The remedy that the manual gives for `identity.tls`. */
-const NO_SESSIONS = { session: undefined, maxCachedSessions: 0 }
+const NO_SESSIONS = { maxCachedSessions: 0 }
 
 /** Options that are made for each request get a new connection after an eviction. */
 const FOR_EACH_REQUEST = {
@@ -304,12 +304,12 @@ const JOIN_AND_RENEW: readonly Way[] = [
 
 // The first row also proves that the table's server gives tickets that a client takes.
 const LOGINS: readonly Way[] = [
-  { name: 'identity.tls in an agent', open: login({}, inAgent), ...IN_AGENT, resumes: true },
-  { name: 'identity.tls without sessions in an agent', open: login(NO_SESSIONS, inAgent), ...IN_AGENT },
+  { name: 'identity.tls in undici', open: login({}, inUndici), keeps: 'beyond an eviction', resumes: true },
+  { name: 'identity.tls in an agent', open: login({}, inAgent), ...IN_AGENT },
   { name: 'identity.tls without sessions in undici', open: login(NO_SESSIONS, inUndici), keeps: 'beyond an eviction' },
   {
-    name: 'identity.tls without sessions for each request',
-    open: login(NO_SESSIONS, (options) => {
+    name: 'identity.tls for each request',
+    open: login({}, (options) => {
       const agent = keepAliveAgent()
       return withHttps(() => ({ ...options, agent }))
     }),

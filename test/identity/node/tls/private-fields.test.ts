@@ -158,7 +158,9 @@ it.each([
   ['TLS', (options: TlsOptions) => createServer(options)],
   ['HTTP/2', (options: TlsOptions) => createSecureServer(options)],
 ])('the placeholder for hidden properties prints no key of a server of %s, also after a renewal', (_, create) => {
-  const options = secureContextOptions(node)
+  // A key as text does not hide itself.
+  const { key, cert } = secureContextOptions(node)
+  const options = { key: String(key), cert }
   const server = create(options)
   expect(format('%o', server)).toContain('PRIVATE KEY')
   hideKeyOf(server)

@@ -52,15 +52,12 @@ it.for(['maxSockets', 'maxTotalSockets'])(
   },
 )
 
-it.for([undefined, null])(
-  "an agent's check that accepts with %s does not replace a request's",
-  async (result) => {
-    const { call, agentWith } = await startManager()
-    const agent = agentWith({ checkServerIdentity: () => wrong(result) })
-    await call({ agent })
-    await expect(call({ agent, checkServerIdentity: () => new Error('not pinned') })).rejects.toThrow('not pinned')
-  },
-)
+it.for([undefined, null])("an agent's check that accepts with %s does not replace a request's", async (result) => {
+  const { call, agentWith } = await startManager()
+  const agent = agentWith({ checkServerIdentity: () => wrong(result) })
+  await call({ agent })
+  await expect(call({ agent, checkServerIdentity: () => new Error('not pinned') })).rejects.toThrow('not pinned')
+})
 
 it('a pure client needs its view of the evictions only in a handshake', async () => {
   const { call, worker } = await startManager()

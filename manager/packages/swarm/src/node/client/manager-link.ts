@@ -122,13 +122,14 @@ export interface ManagerLink extends Disposable {
   readonly secretReports: Pick<Client<typeof SecretReports>, 'report'> & Partial<Client<typeof SecretReports>>
 }
 
+/** A check that is present and `undefined` is passed on, so that the TLS options refuse it. */
 const toManagerTrust = (
   clusterId: string | undefined,
-  { evictions, authorize }: Exclude<LinkTrust, { readonly kind: 'unverified' }>,
+  trust: Exclude<LinkTrust, { readonly kind: 'unverified' }>,
 ): ManagerTrust => ({
   ...(clusterId === undefined ? {} : { clusterId: clusterId as ClusterId }),
-  ...(evictions === undefined ? {} : { evictions }),
-  ...(authorize === undefined ? {} : { authorize }),
+  ...('evictions' in trust && { evictions: trust.evictions }),
+  ...('authorize' in trust && { authorize: trust.authorize }),
 })
 
 const contexts = new WeakMap<NodeCredentials, { readonly key: string; readonly context: SecureContext }>()

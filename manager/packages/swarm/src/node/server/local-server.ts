@@ -10,7 +10,7 @@ import { createTransport } from '@connectrpc/connect/protocol-connect'
 import { copyArgument, joinSignals } from '@leastwise/base'
 import { parseCertificateChain } from '@leastwise/identity/internal'
 import { keepPeer } from '@leastwise/identity/node/internal'
-import { callerKey, isAuthorized, localAddressContextKey } from '../../access.ts'
+import { callerKey, isAuthorized, localAddressContextKey, toIdentifiedPeer } from '../../access.ts'
 import { createServiceClients, type LinkTrust, type ManagerLink } from '../client/manager-link.ts'
 import type { SwarmServer } from './server.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
@@ -59,7 +59,7 @@ export function createLocalSwarmServer(
     if (isClosed) throw connectionEndedError()
     const connection = createFakeTlsSocket(trust, end)
     try {
-      const kept = keepPeer(identify(connection))
+      const kept = keepPeer(toIdentifiedPeer(identify(connection)))
       const session = {
         address,
         get peer() {

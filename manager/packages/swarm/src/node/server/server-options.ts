@@ -10,7 +10,7 @@ export interface SwarmServerOptions {
   readonly routes: (router: ConnectRouter) => void
   /**
    * Authenticates the peer, once when the connection opens. Returns `null` for a caller without a certificate. If it
-   * throws, the connection is closed. Usually `peerOf` of `@leastwise/identity/node`.
+   * throws or returns anything else, the connection is closed. Usually `peerOf` of `@leastwise/identity/node`.
    */
   readonly identify: (socket: TLSSocket) => PeerIdentity | null
   /** The same authorizer that the routes use. {@link SwarmServer.recheck} calls it for every open connection. */
