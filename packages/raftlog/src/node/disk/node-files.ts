@@ -1,6 +1,7 @@
 // The files of a log on a real disk. No call follows a symbolic link, and each change first checks that no other
 // process has taken the directory over. Errors of the system become coded errors.
 
+import { EventEmitter } from 'node:events'
 import { constants } from 'node:fs'
 import { type FileHandle, open, readdir, rename, rm, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -18,6 +19,20 @@ import { guarded, ifThere, systemError } from './system-error.ts'
 import { type TakeoverWatch, watchForTakeover } from './takeover.ts'
 
 const PRIVATE_FILE = 0o600
+
+/**
+ * The files that logs have open. Node ends the process when it collects an open `FileHandle` as garbage, and an
+ * application need not keep a reference to its log.
+ */
+const openFiles = new Set<FileHandle>()
+
+async function openAndHold(path: string, flags: number): Promise<FileHandle> {
+  const handle = await open(path, flags, PRIVATE_FILE)
+  openFiles.add(handle)
+  // A `FileHandle` is an `EventEmitter`, although its type does not say so.
+  EventEmitter.prototype.once.call(handle, 'close', () => openFiles.delete(handle))
+  return handle
+}
 
 function readHandle(handle: FileHandle, sizeBytes: number, spareBuffer: SpareBuffer): ReadHandle {
   const fill = async (buffer: Uint8Array, offset: number): Promise<number> => {
@@ -44,7 +59,7 @@ function readHandle(handle: FileHandle, sizeBytes: number, spareBuffer: SpareBuf
 
 /** Opens a file for reading. It does not block if the file was replaced by a pipe. */
 async function openRegular(path: string, file: string, spareBuffer: SpareBuffer): Promise<ReadHandle> {
-  const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+  const handle = await openAndHold(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
     const stats = await handle.stat()
     if (stats.isFile()) return readHandle(handle, stats.size, spareBuffer)
@@ -117,7 +132,7 @@ export function nodeFiles(directory: string): LogFiles {
   const openForWriting = async (name: string, extraFlags = 0): Promise<ReturnType<typeof appendHandle>> => {
     // Do not follow a symbolic link that an attacker may have put there.
     const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW | extraFlags
-    const handle = await open(pathToChange(name), flags, PRIVATE_FILE)
+    const handle = await openAndHold(pathToChange(name), flags)
     return appendHandle(handle, { flush, noteFailedFlush, checkStillHeld })
   }
   return {
