@@ -100,28 +100,29 @@ it.each([
   expect([listed, readdirSync(dirname(path)), warnings()]).toEqual([[dirname(path)], ['head'], []])
 })
 
-it('headFile warns if another process has replaced the file since the last load, and saves', async () => {
-  const [path, warnings] = [join(tempDir(), 'head'), collectWarnings('LEASTWISE_SECOND_WRITER')]
+it('headFile keeps what another process has saved since the last load, until it has loaded that', async () => {
+  const path = join(tempDir(), 'head')
   const file = headFile(path)
   await file.load()
   await headFile(path).save(bytesOf(1))
-  expect(warnings()).toEqual([])
+  await expect(file.save(bytesOf(2))).rejects.toThrowCode('ANCHOR_CONFLICT')
+  await expect(file.save(bytesOf(2))).rejects.toThrowCode('ANCHOR_CONFLICT')
+  expect(await file.load()).toEqual(bytesOf(1))
   await file.save(bytesOf(2))
-  expect(warnings()).toEqual([expect.stringContaining(`another process has also written ${path}`)])
   expect(await file.load()).toEqual(bytesOf(2))
 })
 
 it.each([
   ['has got another mode', (path: string) => chmodSync(path, 0o660)],
   ['was removed', (path: string) => rmSync(path)],
-])('headFile gives no warning for a file that %s since the last load', async (_, change) => {
-  const [path, warnings] = [join(tempDir(), 'head'), collectWarnings('LEASTWISE_SECOND_WRITER')]
+])('headFile replaces a file that %s since the last load', async (_, change) => {
+  const path = join(tempDir(), 'head')
   const file = headFile(path)
   await file.save(bytesOf(1))
   await file.load()
   change(path)
   await file.save(bytesOf(2))
-  expect([warnings(), await file.load()]).toEqual([[], bytesOf(2)])
+  expect(await file.load()).toEqual(bytesOf(2))
 })
 
 it('counterAnchor names the process that has advanced between its reads of the counter and of the file', async () => {

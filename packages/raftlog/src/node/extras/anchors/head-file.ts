@@ -3,8 +3,8 @@
 // The file holds the head, which is the anchor's record of the end of the log.
 
 import { hash } from 'node:crypto'
-import { checkBytes, checkString, copyBytes } from '@leastwise/base'
-import { busyFileWriter, hasModeBits, warnOfSecondWriter } from '@leastwise/base/node'
+import { checkBytes, checkString, copyBytes, errorCodeOf } from '@leastwise/base'
+import { busyFileWriter, hasModeBits } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import type { HeadFile } from '../../../extras/anchors/counter-anchor.ts'
 import { readSmallFile } from '../../disk/small-file.ts'
@@ -15,7 +15,9 @@ const OTHERS_WRITE = 0o022
 const MAX_FILE_BYTES = 1024
 const ID_LENGTH = 16
 const MISSING_ID = 'none'
-const UNREADABLE_ID = 'unreadable'
+const DAMAGED_ID = 'damaged'
+/** The codes with which `readHead` refuses a file that it could read. */
+const DAMAGE_CODES: readonly (string | null)[] = ['ANCHOR_MALFORMED', 'DIRECTORY_UNSAFE']
 
 /** Returns a short digest of the content of an anchor's file. A missing file is null. */
 export const contentIdOf = (bytes: Uint8Array | null): string =>
@@ -36,6 +38,12 @@ export async function readHead(path: string, maxBytes: number): Promise<Uint8Arr
   })
 }
 
+const secondWriterError = (): RaftLogError =>
+  new RaftLogError(
+    'ANCHOR_CONFLICT',
+    'another process writes the file of the anchor; run one process on one copy of the log',
+  )
+
 /** Returns a function that replaces the file of an anchor, or returns false if its content has another id by then. */
 export function headWriter(
   path: string,
@@ -44,11 +52,7 @@ export function headWriter(
   const replace = busyFileWriter(path)
   return async (bytes, formerId) => {
     const outcome = await guarded(async () => await replace(bytes, formerId, readId))
-    if (outcome === 'disturbed')
-      throw new RaftLogError(
-        'ANCHOR_CONFLICT',
-        'another process keeps writing the file of the anchor; run one process on one copy of the log',
-      )
+    if (outcome === 'disturbed') throw secondWriterError()
     return outcome === 'replaced'
   }
 }
@@ -56,17 +60,21 @@ export function headWriter(
 /**
  * Creates the `file` that `counterAnchor` needs: a small file of mode 0600 that is replaced atomically.
  *
- * If another process has replaced the file since the last `load`, `save` gives the warning `LEASTWISE_SECOND_WRITER`.
+ * If another process has replaced the file since the last `load`, `save` throws `ANCHOR_CONFLICT`.
  *
  * @param path - The path of the file. Its directory must exist.
  * @param maxBytes - A longer file is refused with `ANCHOR_MALFORMED`. Default: 1024.
  */
 export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadFile {
   checkString('path', path)
-  // `save` also replaces a file that `load` refuses.
-  const readId = async (): Promise<string> => await readHead(path, maxBytes).then(contentIdOf, () => UNREADABLE_ID)
+  // `save` replaces a damaged file. A file that it cannot read may have a newer head.
+  const readId = async (): Promise<string> =>
+    await readHead(path, maxBytes).then(contentIdOf, (error: unknown) => {
+      if (DAMAGE_CODES.includes(errorCodeOf(error))) return DAMAGED_ID
+      throw error
+    })
   const replace = headWriter(path, readId)
-  /** The id of the content of the last `load`, until the next `save`. */
+  /** The id of the content of the last `load`, until a `save` has replaced it. */
   let loadedId: string | null = null
   return {
     load: async () => {
@@ -77,16 +85,16 @@ export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadF
     save: async (given) => {
       checkBytes('the content of a file', given)
       const bytes = copyBytes(given)
-      const formerId = loadedId
-      loadedId = null
-      if (formerId !== null) {
-        if (await replace(bytes, formerId)) return
-        // Another writer leaves a file that can be loaded.
-        if (![MISSING_ID, UNREADABLE_ID].includes(await readId()))
-          warnOfSecondWriter(path, 'the counter can pass the head, which stops the log with ROLLED_BACK')
+      // A further round follows only if another process has written in between.
+      for (let isSaved = false; !isSaved; ) {
+        const foundId = await readId()
+        // The file has these bytes already if an earlier attempt has failed only at its end.
+        const isOtherContent =
+          loadedId !== null && ![loadedId, contentIdOf(bytes), MISSING_ID, DAMAGED_ID].includes(foundId)
+        if (isOtherContent) throw secondWriterError()
+        isSaved = await replace(bytes, foundId)
       }
-      // Each further round follows a write of another process.
-      for (let isSaved = false; !isSaved; ) isSaved = await replace(bytes, await readId())
+      loadedId = null
     },
   }
 }
