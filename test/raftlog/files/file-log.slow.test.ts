@@ -7,6 +7,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs'
@@ -64,6 +65,23 @@ describe('a log in a directory', () => {
     const again = await openLog(options)
     expect([await readAll(again, 42n), again.repair]).toEqual([expected, null])
     await again.close()
+  })
+
+  it('goes on after an operator has removed its spare files', async () => {
+    const options = place()
+    const log = await createLog(options)
+    for (const index of [1n, 2n]) {
+      await log.append([utf8('a')])
+      await log.saveSnapshot({ index, term: 1n, data: utf8('state') })
+      await log.compact(index)
+      const spares = readdirSync(options.directory).filter((name) => name.endsWith('.tmp'))
+      expect(spares).not.toEqual([])
+      for (const name of spares) rmSync(join(options.directory, name))
+    }
+    await log.append([utf8('a')])
+    await log.close()
+    await using reopened = await openLog(options)
+    expect(reopened.lastIndex).toBe(3n)
   })
 
   it('makes its directory and all its files accessible only to their owner', async () => {

@@ -141,23 +141,6 @@ describe('a Raft storage', () => {
     expect(look(storage).entries).toEqual(['1/1', '2/1', 'other'])
   })
 
-  it('drops the entries after a repeated uncommitted entry, and after a snapshot that is not saved as its own', async () => {
-    const after = async (repeat: (storage: RaftStorage) => Promise<unknown>): Promise<readonly string[]> => {
-      await using storage = await openRaftStorage({ directory: tempDir() })
-      await storage.save({ hardState: hard(1, 1), entries: entriesFrom(1, 1, 1, 1) })
-      await repeat(storage)
-      return look(storage).entries
-    }
-    const snapshot = { index: 2, term: 1, data: utf8('two') }
-    expect(await after(({ save }) => save({ entries: entriesFrom(2, 1) }))).toEqual(['1/1', '2/1'])
-    expect(await after(({ save }) => save({ hardState: hard(1, 2), snapshot }))).toEqual([])
-    const keepTail = async ({ save, saveSnapshot }: RaftStorage): Promise<void> => {
-      await save({ hardState: hard(1, 2) })
-      await saveSnapshot(snapshot)
-    }
-    expect(await after(keepTail)).toEqual(['1/1', '2/1', '3/1'])
-  })
-
   it('takes entries before the hard state of their term, also across a restart', async () => {
     const directory = tempDir()
     const storage = await openRaftStorage({ directory })

@@ -33,20 +33,3 @@ it.each([
   expect(meanwhile).toMatchObject({ snapshot: null, firstIndex: 1, lastIndex })
   expect(storage).toMatchObject({ snapshot: { index: 1 }, firstIndex: 2, lastIndex: 2 })
 })
-
-it('a Raft storage goes on after an operator has removed its spare files', async () => {
-  const directory = tempDir()
-  const storage = await openRaftStorage({ directory })
-  for (const index of [1, 2]) {
-    await storage.save(update(index, index))
-    await storage.saveSnapshot({ index, data })
-    await storage.compact(index)
-    const spares = readdirSync(join(directory, 'log')).filter((name) => name.endsWith('.tmp'))
-    expect(spares).not.toEqual([])
-    for (const name of spares) rmSync(join(directory, 'log', name))
-  }
-  await storage.save(update(3, 3))
-  await storage.close()
-  await using reopened = await openRaftStorage({ directory })
-  expect(reopened.lastIndex).toBe(3)
-})

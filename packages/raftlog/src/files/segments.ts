@@ -117,7 +117,9 @@ export function openSegments(log: LogContext, start: SegmentsStart, segmentBytes
         return isObsolete(segment, endIndex)
       })
       unlist(new Set(obsoleteSegments))
-      await spares.drop(obsoleteSegments)
+      // A Raft node compacts to get rid of entries, such as a removed secret. A spare file would keep them readable.
+      const isRaftLog = writer.state() !== null
+      await spares.drop(obsoleteSegments, isRaftLog)
     },
     close: async () => {
       await active()?.close()

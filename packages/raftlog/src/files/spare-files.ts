@@ -1,5 +1,5 @@
 // Decides whether an obsolete segment file is removed, or kept for a new segment to overwrite, which is faster. A file
-// is never reused while a reader may have it open, or if it has data under a former key.
+// is never reused while a reader may have it open, if it has data under a former key, or in the log of a Raft node.
 
 import { generationOf } from '../format/file-header.ts'
 import { temporaryName } from '../format/file-names.ts'
@@ -8,7 +8,7 @@ import type { LogContext } from './log-context.ts'
 
 // Specification: writing of files
 // - spare files: A segment that is no longer needed can get its temporary name again. A later segment reuses it, unless
-//   it is being read or it is under another data key.
+//   it is being read or it is under another data key. The log of a Raft node keeps no spare files.
 // - unused bytes: Zeros and old content after the last frame are not part of the log. They are cut off before a further
 //   segment gets its name, and when the log is closed.
 
@@ -32,9 +32,9 @@ const MAX_SPARES = 2
 export interface SpareFiles {
   /**
    * Removes these segments, or keeps the largest as spare files. It also removes spare files under an old data key.
-   * Resolves when that is durable.
+   * Resolves when that is durable. With `mustErase`, no spare file remains.
    */
-  readonly drop: (obsoleteFiles: readonly Segment[]) => Promise<void>
+  readonly drop: (obsoleteFiles: readonly Segment[], mustErase?: boolean) => Promise<void>
   /** Hands the largest spare file over to the caller. Returns null if there is none under the current data key. */
   readonly take: () => SpareFile | null
   /**
@@ -56,8 +56,8 @@ export function spareFiles({ files, keys }: LogContext): SpareFiles {
     for (const { name } of obsoleteFiles) await files.remove(name)
   }
   return {
-    drop: async (obsoleteFiles) => {
-      const mayKeep = files.reuse !== undefined && readerCount === 0
+    drop: async (obsoleteFiles, mustErase = false) => {
+      const mayKeep = !mustErase && files.reuse !== undefined && readerCount === 0
       const newSpares: SpareFile[] = []
       for (const segment of obsoleteFiles) {
         const { name, keyId, sizeBytes, header } = segment
@@ -68,7 +68,7 @@ export function spareFiles({ files, keys }: LogContext): SpareFiles {
         } else await files.remove(name)
       }
       const sparesBySize = [...spares, ...newSpares].sort((spare, otherSpare) => otherSpare.sizeBytes - spare.sizeBytes)
-      const keptSpares = sparesBySize.filter(isUnderWriteKey).slice(0, MAX_SPARES)
+      const keptSpares = mustErase ? [] : sparesBySize.filter(isUnderWriteKey).slice(0, MAX_SPARES)
       const surplusSpares = sparesBySize.filter((spare) => !keptSpares.includes(spare))
       await remove(surplusSpares)
       if (obsoleteFiles.length + surplusSpares.length > 0) await files.syncDirectory()

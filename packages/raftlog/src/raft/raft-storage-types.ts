@@ -20,9 +20,9 @@ export interface RaftHardState {
 /** The data that a Raft library must store before it sends its messages. etcd's Raft calls it `Ready`. */
 export interface RaftUpdate {
   readonly hardState?: RaftHardState | null
-  /** A snapshot from the leader. It replaces all stored entries. */
+  /** A snapshot from the leader. It replaces all stored entries, or only those up to an entry with its index and term. */
   readonly snapshot?: RaftSnapshot | null
-  /** Consecutive entries, of any terms. They replace the stored entries from their first index on. */
+  /** Consecutive entries, of any terms. The first one that differs from the stored entry replaces all later ones. */
   readonly entries?: readonly RaftEntry[]
 }
 
@@ -65,7 +65,7 @@ export interface RaftStorage extends AsyncDisposable {
    * snapshot is durable.
    */
   readonly saveSnapshot: (snapshot: Pick<RaftSnapshot, 'data' | 'index'>) => Promise<void>
-  /** Drops the entries up to and including `upTo`, which the snapshot must cover. */
+  /** Drops the entries up to and including `upTo`, which the snapshot must cover, and deletes their files. */
   readonly compact: (upTo: number) => Promise<void>
   /** Waits for earlier calls, and closes the log. */
   readonly close: () => Promise<void>

@@ -14,6 +14,7 @@ import {
 import { checkEntries, checkState, checkTerm } from '../contract/append-rules.ts'
 import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
 import type { HardState } from '../format/hard-state.ts'
+import type { EntryCache } from './entry-cache.ts'
 import type { RaftEntry, RaftHardState, RaftSnapshot, RaftStorage, RaftUpdate } from './raft-storage-types.ts'
 
 /** A {@link RaftUpdate} whose types are checked, and whose bytes are copied. */
@@ -71,22 +72,32 @@ interface LogBeforeEntries extends Pick<RaftStorage, 'lastIndex' | 'termAt'> {
   readonly commitIndex: number
 }
 
-/** A snapshot in the update replaces all stored entries first. */
+/**
+ * Whether stored entries follow the snapshot's last entry. Raft then keeps them, because the node may have acknowledged
+ * them.
+ */
+export const isPrefixOfLog = (
+  { index, term }: RaftSnapshot,
+  storage: Pick<RaftStorage, 'lastIndex' | 'termAt'>,
+): boolean => index < storage.lastIndex && storage.termAt(index) === term
+
+/** A snapshot in the update is stored first. Unless it is a prefix of the log, it replaces all stored entries. */
 function logBeforeEntries(storage: RaftStorage, snapshot: RaftSnapshot | null): LogBeforeEntries {
-  if (snapshot === null)
-    return { commitIndex: storage.hardState.commit, lastIndex: storage.lastIndex, termAt: storage.termAt }
-  const termAt = (index: number): number | null => (index === snapshot.index ? snapshot.term : null)
-  return { commitIndex: snapshot.index, lastIndex: snapshot.index, termAt }
+  const { lastIndex, termAt, hardState } = storage
+  if (snapshot === null) return { commitIndex: hardState.commit, lastIndex, termAt }
+  if (isPrefixOfLog(snapshot, storage)) return { commitIndex: snapshot.index, lastIndex, termAt }
+  const termOfSnapshot = (index: number): number | null => (index === snapshot.index ? snapshot.term : null)
+  return { commitIndex: snapshot.index, lastIndex: snapshot.index, termAt: termOfSnapshot }
 }
 
 /**
  * Validates a whole update. Returns the entries that have to be written: a library may send entries again that are
- * committed already.
+ * committed or stored already. Writing those again would drop all later entries.
  */
 export function checkUpdate(
   { state, snapshot, entries }: CopiedUpdate,
   storage: RaftStorage,
-  storedState: HardState | null,
+  stored: { readonly state: HardState | null; readonly entries: EntryCache },
 ): readonly RaftEntry[] {
   const { commitIndex, lastIndex, termAt } = logBeforeEntries(storage, snapshot)
   const firstIndex = entries[0]?.index ?? lastIndex + 1
@@ -103,8 +114,12 @@ export function checkUpdate(
       throw new RangeError(`entries up to ${commitIndex} are committed, and cannot be replaced`)
   }
 
-  const newEntries = entries.filter(({ index }) => index > commitIndex)
-  let previousTerm = termAt(Math.max(firstIndex - 1, commitIndex)) ?? 0
+  const isStored = (entry: RaftEntry): boolean =>
+    termAt(entry.index) === entry.term && !stored.entries.hasOtherData(entry)
+  const firstNewEntry = entries.find((entry) => entry.index > commitIndex && !isStored(entry))
+  const firstNewIndex = firstNewEntry?.index ?? firstIndex + entries.length
+  const newEntries = entries.slice(firstNewIndex - firstIndex)
+  let previousTerm = termAt(firstNewIndex - 1) ?? 0
   for (const { term, data } of newEntries) {
     checkTerm(BigInt(term), BigInt(previousTerm))
     checkEntries([data])
@@ -112,7 +127,7 @@ export function checkUpdate(
   }
 
   const newLastIndex = newEntries.at(-1)?.index ?? lastIndex
-  if (state !== null) checkState(state, storedState, BigInt(newLastIndex))
+  if (state !== null) checkState(state, stored.state, BigInt(newLastIndex))
   return newEntries
 }
 

@@ -1,0 +1,23 @@
+import { randomBytes } from 'node:crypto'
+import { readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { openRaftStorage } from '@leastwise/raftlog/node'
+import { expect, it } from 'vitest'
+import { tempDir } from '../../support/temp-dir.ts'
+
+const ENTRY_BYTES = 300_000
+
+it.each([
+  ['with', { term: 1, vote: 'a', commit: 1 }],
+  ['without', null],
+])('compact leaves no file with the dropped entries, %s a hard state', async (_, hardState) => {
+  const directory = join(tempDir(), 'raft')
+  const largestFileBytes = (): number =>
+    Math.max(...readdirSync(join(directory, 'log')).map((name) => statSync(join(directory, 'log', name)).size))
+  await using storage = await openRaftStorage({ directory })
+  await storage.save({ hardState, entries: [{ index: 1, term: 1, data: randomBytes(ENTRY_BYTES) }] })
+  await storage.saveSnapshot({ index: 1, data: Uint8Array.of(0) })
+  expect(largestFileBytes()).toBeGreaterThan(ENTRY_BYTES)
+  await storage.compact(1)
+  expect(largestFileBytes()).toBeLessThan(ENTRY_BYTES)
+})
