@@ -62,7 +62,7 @@ describe('an older copy of the disk', () => {
     expect(refusal.rollback).toMatchObject({
       kind: 'older',
       epoch: 1,
-      anchored: { sequence: 1n, index: 4n, term: 1n },
+      anchored: { sequence: 2n, index: 4n, term: 1n },
       found: { sequence: 1n, index: 2n, term: 1n },
     })
     expect(refusal.message).toContain('the anchor has entry 4')
@@ -230,12 +230,14 @@ describe('a strict anchor', () => {
       await add(log, 'more')
       expect((await anchor.read())?.index).toBe(index)
     }
+    const { offset } = (await anchor.read())!
     await log.saveState({ term: 4n, vote: 'node-2', commit: 3n })
     const before = (await anchor.read())!
     await log.close()
     // A frame with only a hard state is anchored too, so that a vote cannot be rolled back.
     expect(before).toMatchObject({ index: 8n })
-    expect((await anchor.read())!.offset).toBeGreaterThan(before.offset)
+    expect(before.offset).toBeGreaterThan(offset)
+    expect((await anchor.read())!.sequence).toBe(before.sequence + 1n)
   })
 
   it('stops the log when it is unreachable, and the written entries are there after reopening', async () => {

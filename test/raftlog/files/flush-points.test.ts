@@ -64,6 +64,9 @@ describe('a power failure changes no file of a log', () => {
     const killed = await createOn(disk, { files: { ...disk.files, create } })
     await killed.append([utf8('a')])
     await killed.close()
+    // A killed process does not begin the empty segment.
+    await disk.files.remove('00000000000000000002.log')
+    await disk.files.syncDirectory()
     await using _log = await openOn(disk)
     expectDurable(disk)
   })

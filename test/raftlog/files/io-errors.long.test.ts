@@ -122,6 +122,7 @@ describe.each([
     const whole = faultyDisk(crashDisk({ stepBytes }), null)
     expect(await liveOn(whole, steps, segmentBytes)).toEqual({ done: steps.length, code: null, wentOn: false })
     expect(whole.handles()).toBe(0)
+    const emptySegmentAt = whole.calls.findLastIndex((name) => name === 'create' || name === 'reuse')
     let goneOn = 0
     for (const [nth, name] of whole.calls.entries()) {
       if ((kind === 'short' && !HALVES.has(name)) || (kind === 'full' && !ROOM.has(name))) continue
@@ -141,6 +142,8 @@ describe.each([
         expect(faulty.calls[nth]).toBe(name)
         // A full disk during preallocation is ignored.
         if (name === 'fill' && kind !== 'error' && kind !== 'after') expect(code).toBeNull()
+        // So is a failure to begin the empty segment, after `close` has written the end of the log.
+        else if (code === null) expect(nth).toBeGreaterThanOrEqual(emptySegmentAt)
         else expect(CODES).toContain(code)
         expect([faulty.handles(), faulty.isLocked()]).toEqual([0, false])
         if (wentOn && done !== null && isEven) await checkWentOn(copyOf(disk), done, seen)

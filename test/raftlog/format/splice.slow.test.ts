@@ -238,7 +238,7 @@ describe('a file that a compaction has left behind', () => {
     await second.append([utf8('two')])
     await second.compact(1n)
     await second.close()
-    expect([...disk.contents.keys()].filter((file) => file.endsWith('.log'))).toEqual([name(2), name(3)])
+    expect([...disk.contents.keys()].filter((file) => file.endsWith('.log'))).toEqual([name(2), name(3), name(4)])
     expect(await readAll(await openOn(disk))).toEqual(['2:1:two'])
   })
 })
@@ -293,7 +293,7 @@ describe('an installed snapshot', () => {
 
   it('removes all earlier files', async () => {
     const disk = await installed(true)
-    expect([...disk.contents.keys()]).toEqual([name(2), snap(9)])
+    expect([...disk.contents.keys()]).toEqual([name(2), snap(9), name(3)])
     expect(await readAll(await openOn(copyOf(disk)))).toEqual(['10:4:ten'])
   })
 

@@ -111,8 +111,11 @@ const diskOf = (ring: string): CrashDisk => {
 }
 
 describe('the recorded directory', () => {
-  it('equals what the same operations write today, byte for byte', async () => {
-    expect(await write()).toEqual(vector)
+  it('equals what the same operations write today, byte for byte, but for the empty last segment', async () => {
+    const written = await write()
+    const { '00000000000000000003.log': lastSegment, ...files } = written.files
+    expect({ ...written, files }).toEqual(vector)
+    expect(readFile(unhex(lastSegment!), unhex(vector.dek)).lines).toEqual([])
   })
 
   it('opens, locked and unlocked', async () => {

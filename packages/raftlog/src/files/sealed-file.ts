@@ -20,6 +20,7 @@ import type { SpareFile } from './spare-files.ts'
 // Specification: writing of files
 // - new files: They are written under the temporary name, synced and renamed, and the directory is synced. So a segment
 //   always has its whole header, and a snapshot its whole content. Each opening for writing begins a new segment.
+//   After a write, the closing begins an empty one, so that a file with entries can never lack its end.
 // - zeros ahead: Up to 1 MiB of zeros can follow the frames of the last segment (this release writes 256 KiB). The next
 //   frames overwrite them.
 

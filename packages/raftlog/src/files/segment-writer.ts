@@ -50,8 +50,8 @@ export interface SegmentWriter {
     writeSnapshot: (base: SnapshotBase) => Promise<void>,
   ) => Promise<readonly Segment[]>
   /**
-   * Writes the end frame into the active segment. After that, damage to the last entries cannot be mistaken for a write
-   * that a crash has interrupted.
+   * Writes the end frame into the active segment, and begins an empty one. After that, neither damage to the last
+   * entries nor a copy that lacks their end can be mistaken for a write that a crash has interrupted.
    */
   readonly end: () => Promise<void>
 }
@@ -174,6 +174,9 @@ export function segmentWriter(
       const isFlushedByCut = await active.cutAhead()
       if (!isFlushedByCut) await active.sync()
       lastTag = active.tag()
+      // Only the last segment may lack its end. No entry depends on the new one, so a full disk is no failure here.
+      const hasContent = !isBlank || state !== null
+      if (hasContent) await beginBlankSegment().catch(() => undefined)
     },
   }
 }

@@ -182,7 +182,7 @@ describe('leastwise-log verify', () => {
     const { code, out } = await run(['verify', at('log'), '--keys', at('keys'), ...options()])
     expect({ code, out }).toEqual({
       code: 0,
-      out: 'whole: cluster c, log n, 3 files, 7 frames, 6 entries, indices 1 to 6\n',
+      out: 'whole: cluster c, log n, 4 files, 7 frames, 6 entries, indices 1 to 6\n',
     })
   })
 

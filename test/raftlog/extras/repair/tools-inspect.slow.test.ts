@@ -47,6 +47,7 @@ describe('inspecting without the key', () => {
       [FIRST, 'segment', false],
       [`${'2'.padStart(20, '0')}.log`, 'segment', false],
       [`${'2'.padStart(20, '0')}.snap`, 'snapshot', false],
+      [`${'3'.padStart(20, '0')}.log`, 'segment', false],
       [`${'9'.padStart(20, '0')}.log.tmp`, 'temporary', false],
       ['notes', 'unknown', false],
     ])
@@ -137,7 +138,7 @@ describe('verifying a log', () => {
       verdict: 'whole',
       clusterId: 'cluster-1',
       logId: 'node-1',
-      files: 3,
+      files: 4,
       entries: 9n,
       firstIndex: 1n,
       lastIndex: 9n,

@@ -25,6 +25,13 @@ const damaged = (disk: CrashDisk, name: string, at: number): CrashDisk => {
 /** Damages two bytes of a file's header, which is more than a repair can correct. */
 const headless = (disk: CrashDisk, name: string): CrashDisk => damaged(damaged(disk, name, 60), name, 70)
 
+/** A log that was not closed lacks the empty segment at its end. */
+async function crashedInThird(): Promise<CrashDisk> {
+  const disk = diskOf(directoryOf(await threeSegments()))
+  disk.erase(segment(4))
+  return disk
+}
+
 describe('a repair', () => {
   it('of an intact log gives the same log', async () => {
     const disk = await threeSegments()
@@ -112,7 +119,7 @@ describe('a repair', () => {
   })
 
   it('without the last segment reports that the amount of lost data is unknown', async () => {
-    const { report } = await repairOn(headless(await threeSegments(), segment(3)))
+    const { report } = await repairOn(headless(await crashedInThird(), segment(3)))
     expect(report).toMatchObject({ log: { lastIndex: 6n }, lost: [{ from: 7n, to: null }] })
   })
 
@@ -157,7 +164,7 @@ describe('a repair', () => {
     }
     const one = await goOn(await goOn(diskOf(directoryOf(start)), 'two'), 'three')
     const other = await goOn(diskOf(directoryOf(start)), 'TWO')
-    const mixed = diskOf(withFile(directoryOf(one), segment(2), other.contents.get(segment(2))!.bytes))
+    const mixed = diskOf(withFile(directoryOf(one), segment(3), other.contents.get(segment(3))!.bytes))
     await expect(openOn(mixed)).rejects.toThrowCode('RECORD_NOT_AUTHENTIC')
     const { report, target, salvage } = await repairOn(mixed)
     expect(await readAll(await openOn(target))).toEqual(['1:1:one', '2:1:TWO'])
