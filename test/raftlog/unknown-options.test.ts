@@ -1,12 +1,13 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import * as node from '@leastwise/raftlog/node/parts'
 import * as pure from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 
 const MISSPELT = { sigal: 1 } as never
-const noPieces = async function* () {}
+const noPieces = () => Readable.from([])
 
 function newPlace() {
   const root = tempDir()

@@ -27,6 +27,8 @@ import type { HardState } from '../format/hard-state.ts'
 import { flatten } from './flatten.ts'
 import { copyState } from './own-copies.ts'
 
+const withOwnBytes = ({ index, term, data }: Snapshot): Entry => ({ index, term, data: new Uint8Array(data) })
+
 async function* read(
   held: readonly Entry[],
   from: bigint,
@@ -36,7 +38,7 @@ async function* read(
   for (const entry of held) {
     if (entry.index < from || entry.index > to) continue
     signal?.throwIfAborted()
-    yield await Promise.resolve([{ ...entry, data: new Uint8Array(entry.data) }] as const)
+    yield await Promise.resolve([withOwnBytes(entry)] as const)
   }
 }
 
@@ -69,12 +71,9 @@ export function memoryLog(): SealedLog {
     return Promise.resolve()
   }
   const at = (index: bigint): Entry | undefined => entries[Number(index - dropped.index) - 1]
-  const set = ({ index, term, data }: Snapshot): void => {
-    newest = { index, term, data: new Uint8Array(data) }
-  }
   const keep = (snapshot: Snapshot, least: bigint): void => {
     checkSnapshot(snapshot, least, last().index, last().term)
-    set(withTrueTerm(snapshot, (at(snapshot.index) ?? dropped).term))
+    newest = withOwnBytes(withTrueTerm(snapshot, (at(snapshot.index) ?? dropped).term))
   }
   const compact = (upTo: bigint): void => {
     checkCompaction(upTo, newest?.index ?? 0n)
@@ -97,10 +96,9 @@ export function memoryLog(): SealedLog {
   }
   const batches = (range?: EntryRange): AsyncGenerator<readonly [Entry], void, void> => {
     check()
-    const { from, to, signal } = readEntryRange(range)
-    const first = dropped.index + 1n
-    if (from !== undefined) checkFrom(from, first)
-    return read([...entries], from ?? first, to === undefined ? last().index : toLastIndex(to), signal)
+    const { from = dropped.index + 1n, to, signal } = readEntryRange(range)
+    checkFrom(from, dropped.index + 1n)
+    return read([...entries], from, to === undefined ? last().index : toLastIndex(to), signal)
   }
   return {
     get firstIndex() {
@@ -176,14 +174,14 @@ export function memoryLog(): SealedLog {
       checkInstalled(snapshot, newest?.index ?? 0n, state?.commit ?? 0n)
       if (sent !== undefined) checkState(sent, state, snapshot.index)
       state = copyState(sent) ?? state
-      set(snapshot)
+      newest = withOwnBytes(snapshot)
       entries = []
       dropped = { index: snapshot.index, term: snapshot.term }
       await Promise.resolve()
     },
     loadSnapshot: async () => {
       check()
-      return await Promise.resolve(newest === null ? null : { ...newest, data: new Uint8Array(newest.data) })
+      return await Promise.resolve(newest === null ? null : withOwnBytes(newest))
     },
     compact: async (upTo) => {
       check()
