@@ -33,7 +33,7 @@ export interface KeyWrapper {
   readonly wrap: (key: Uint8Array) => Uint8Array<ArrayBuffer> | Promise<Uint8Array<ArrayBuffer>>
   /**
    * Decrypts a result of `wrap`. Returns `null` if this wrapper did not create `wrapped`. Throws only if the key's
-   * holder, such as a KMS, fails. The caller wipes the result, so a wrapper with a cache must return a copy.
+   * holder, such as a KMS, fails. The caller does not change the result, so a wrapper may cache it.
    */
   readonly unwrap: (wrapped: Uint8Array) => Uint8Array<ArrayBuffer> | null | Promise<Uint8Array<ArrayBuffer> | null>
 }

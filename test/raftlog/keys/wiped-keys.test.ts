@@ -1,6 +1,7 @@
 import { dataKeyCache } from '@leastwise/raftlog/node/parts'
 import { clearWrapper, type DataKeyCache, type KeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { ownWrapper } from '../../../packages/base/src/copies/unwrapped-keys.ts'
 import { commitLoop } from '../../../packages/raftlog/src/files/commit-loop.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { crashDisk } from '../support/crash-disk.ts'
@@ -45,7 +46,7 @@ describe('data keys in memory', () => {
     const unwrapped: Uint8Array[] = []
     let hold: Promise<void> | null = null
     let release = (): void => undefined
-    const slow: KeyWrapper = {
+    const slow: KeyWrapper = ownWrapper({
       ...clearWrapper,
       unwrap: async (wrapped) => {
         if (hold !== null) await hold
@@ -53,7 +54,7 @@ describe('data keys in memory', () => {
         unwrapped.push(key)
         return key
       },
-    }
+    })
     const again = await openOn(disk, { cache, wrapper: slow })
     // Simulate that the cached keys have expired.
     cache.clear()

@@ -1,4 +1,4 @@
-import { concatBytes, formatHex } from '@leastwise/base'
+import { concatBytes, formatHex, ownWrapper } from '@leastwise/base'
 import type { KeyWrapper, RandomSource } from '../ports.ts'
 import { checkUnlockKey, UNLOCK_KEY_BYTES, unlockKeyId } from './key-wrapper.ts'
 import { type Hash512, keyOfSalt, openSalted, SALTED_MARK, WRAPPER_SALT_BYTES } from './salted-box.ts'
@@ -38,7 +38,7 @@ export function derivedKeyWrapper(kek: Uint8Array, random: RandomSource, hash: H
   const ownKey = keyOfSalt(key, ownSalt, hash)
   const derived = new Map([[formatHex(ownSalt), ownKey]])
   const id = unlockKeyId(key, hash)
-  return {
+  return ownWrapper({
     id,
     wrap: (plain) => {
       // The nonce also depends on the plaintext. A machine that is restored from a memory snapshot repeats its random
@@ -69,5 +69,5 @@ export function derivedKeyWrapper(kek: Uint8Array, random: RandomSource, hash: H
         derived.delete(name)
       }
     },
-  }
+  })
 }

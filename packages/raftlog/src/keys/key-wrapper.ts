@@ -1,4 +1,4 @@
-import { concatBytes, formatHex, isBytes, wrongArgument } from '@leastwise/base'
+import { concatBytes, formatHex, isBytes, ownWrapper, wrongArgument } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
 import type { KeyWrapper, RandomSource } from '../ports.ts'
 import { type Hash512, keyOfSalt, openSalted } from './salted-box.ts'
@@ -106,7 +106,7 @@ export function unlockKeyId(key: Uint8Array, hash: Hash512): string {
 export function unlockKeyWrapper(kek: Uint8Array, random: RandomSource): KeyWrapper {
   checkUnlockKey(kek)
   const key = new Uint8Array(kek)
-  return {
+  return ownWrapper({
     id: unlockKeyId(key, hash512),
     wrap: (plain) => {
       const nonce = random.bytes(BOX_NONCE_BYTES)
@@ -117,7 +117,7 @@ export function unlockKeyWrapper(kek: Uint8Array, random: RandomSource): KeyWrap
       if (salted !== null || wrapped.length < BOX_NONCE_BYTES + BOX_OVERHEAD_BYTES) return salted
       return openBox(wrapped.subarray(BOX_NONCE_BYTES), wrapped.subarray(0, BOX_NONCE_BYTES), key)
     },
-  }
+  })
 }
 
 /**

@@ -19,6 +19,7 @@ import {
   verifyBackup,
 } from '@leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { ownWrapper } from '../../../../packages/base/src/copies/unwrapped-keys.ts'
 import { encodeUnlockKey } from '../../../../packages/base/src/text/unlock-key-text.ts'
 import { labelledHash } from '../../../../packages/raftlog/src/extras/key-wrappers/labelled-hash.ts'
 import { parseShare } from '../../../../packages/raftlog/src/extras/key-wrappers/share-text.ts'
@@ -146,7 +147,7 @@ describe('the keys of a log and of a backup', () => {
       wrap: (key) => inner.wrap(record(key)),
       unwrap: async (wrapped) => record(await inner.unwrap(wrapped)),
     }
-    return { wrapper, passed, values }
+    return { wrapper: ownWrapper(wrapper), passed, values }
   }
 
   it('stay in no buffer after a rotation, a refused open and the close', async () => {

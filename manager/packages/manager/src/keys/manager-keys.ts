@@ -1,4 +1,4 @@
-import { createSerialQueue } from '@leastwise/base'
+import { createSerialQueue, unwrapOwnKey } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
 import type { KeyWrapper } from '@leastwise/identity/internal'
 import type { KeyFile, KeyFileContent } from '@leastwise/identity/node/internal'
@@ -92,7 +92,7 @@ export async function decryptKeyFileEntries(
   const opened = new Map<string, Uint8Array>()
   for (const [name, wrapped] of Object.entries(companion)) {
     if (!name.startsWith(SEALED_ENTRY_PREFIX)) continue
-    const bytes = await wrapper.unwrap(wrapped)
+    const bytes = await unwrapOwnKey(wrapper, wrapped)
     if (bytes === null)
       throw new ClusterError(
         'JOURNAL_UNREADABLE',

@@ -11,6 +11,7 @@ import {
   type KeyObject,
   randomBytes,
 } from 'node:crypto'
+import { ownWrapper } from '../../copies/unwrapped-keys.ts'
 import type { KeyWrapper } from '../../ports.ts'
 import { inSlices } from './in-slices.ts'
 
@@ -108,7 +109,7 @@ export function openBox(key: Uint8Array, box: Uint8Array, context: string): Buff
  */
 export function createBlockWrapper(unlockKey: Uint8Array, blockName: string): KeyWrapper {
   const key = new Uint8Array(hkdfSync('sha256', unlockKey, '', `leastwise block ${blockName} v1`, BOX_KEY_BYTES))
-  return {
+  return ownWrapper({
     id: 'unlock-aes-gcm',
     wrap: (plain) => new Uint8Array(sealBox(key, plain, '')),
     unwrap: (wrapped) => {
@@ -118,5 +119,5 @@ export function createBlockWrapper(unlockKey: Uint8Array, blockName: string): Ke
       plain.fill(0)
       return copy
     },
-  }
+  })
 }

@@ -14,6 +14,7 @@ import {
   errorCodeOf,
   readField,
   type SerialQueue,
+  unwrapOwnKey,
 } from '@leastwise/base'
 import { systemRandom, warnOfSecondWriter } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
@@ -188,7 +189,7 @@ async function decrypt(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFil
   }
   // A caller that supplies a key expects a file that this key protects, so an unencrypted file is refused.
   const fitsWrapper = callerHasNoKey === (file.wrapperId === CLEAR_WRAPPER_ID)
-  const fileKey = fitsWrapper ? await wrapper.unwrap(file.wrappedFileKey) : null
+  const fileKey = fitsWrapper ? await unwrapOwnKey(wrapper, file.wrappedFileKey) : null
   const content = fileKey?.length === FILE_KEY_BYTES ? openSealedKeyFile(file, fileKey) : null
   fileKey?.fill(0)
   if (content !== null) return content

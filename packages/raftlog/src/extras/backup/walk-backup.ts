@@ -1,4 +1,4 @@
-import { concatBytes, equalBytes } from '@leastwise/base'
+import { concatBytes, equalBytes, unwrapOwnKey } from '@leastwise/base'
 import type { Entry } from '../../entry.ts'
 import { RaftLogError } from '../../errors.ts'
 import { TAG_BYTES } from '../../format/file-header.ts'
@@ -50,7 +50,7 @@ async function openKey(
   wrapper: KeyWrapper,
   suite: CipherSuite,
 ): Promise<Aead> {
-  const key = await wrapper.unwrap(header.wrappedKey)
+  const key = await unwrapOwnKey(wrapper, header.wrappedKey)
   if (key === null)
     throw new RaftLogError(
       'KEYS_WRONG',

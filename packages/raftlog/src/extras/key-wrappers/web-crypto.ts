@@ -1,4 +1,4 @@
-import { checkBytes, equalBytes, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
+import { checkBytes, equalBytes, OBJECT, optional, ownWrapper, type Rules, readOptions, STRING } from '@leastwise/base'
 import { RaftLogError } from '../../errors.ts'
 import { MAX_WRAPPED_BYTES } from '../../keys/keyring.ts'
 import { RANDOM } from '../../port-rules.ts'
@@ -97,7 +97,7 @@ export function createWebCryptoWrapper<Key>(
     }
   }
 
-  return {
+  return ownWrapper({
     id: `web-crypto-${name}`,
     wrap,
     unwrap: async (wrapped) => {
@@ -113,5 +113,5 @@ export function createWebCryptoWrapper<Key>(
       await wrap(random.bytes(PROBE_BYTES))
       return null
     },
-  }
+  })
 }

@@ -2,7 +2,7 @@
 // one.
 
 import { hash } from 'node:crypto'
-import { decodeUnlockKey, findCredential } from '@leastwise/base'
+import { decodeUnlockKey, findCredential, ownWrapper } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import type { SealedLog } from '../../contract/sealed-log.ts'
 import { RaftLogError } from '../../errors.ts'
@@ -59,7 +59,7 @@ export function createUnlockKeys(unlockKey: string | readonly string[]): UnlockK
   }
   let isLockedWithFormer = false
   return {
-    opener: {
+    opener: ownWrapper({
       id: next.id,
       wrap: next.wrap,
       unwrap: async (wrapped) => {
@@ -68,7 +68,7 @@ export function createUnlockKeys(unlockKey: string | readonly string[]): UnlockK
         isLockedWithFormer = true
         return await former.unwrap(wrapped)
       },
-    },
+    }),
     isLockedWithFormer: () => isLockedWithFormer,
     lockWithNext: async (log) => {
       // `lock` replaces the data key. Otherwise `former` and an older copy of the key file would open all later writes.

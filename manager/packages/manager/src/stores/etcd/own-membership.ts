@@ -1,3 +1,4 @@
+import { unwrapOwnKey } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
 import type { KeyWrapper } from '@leastwise/raftlog/internal'
 import type { KeyPin, LogHead } from '@leastwise/raftlog-etcd'
@@ -60,7 +61,7 @@ export function decodeKeyPin(bytes: Uint8Array | null): KeyPin | null {
 /** @throws {@link ClusterError} `JOURNAL_UNREADABLE` */
 export async function decodeLogMembership(bytes: Uint8Array, wrapper: KeyWrapper): Promise<LocalLogMembership> {
   const { number, wrappedKey, pin, head, epoch } = Object(decodePlainData(bytes)) as Readonly<Record<string, unknown>>
-  const secretKey = wrappedKey instanceof Uint8Array ? await wrapper.unwrap(wrappedKey) : null
+  const secretKey = wrappedKey instanceof Uint8Array ? await unwrapOwnKey(wrapper, wrappedKey) : null
   if (
     typeof number === 'number' &&
     secretKey?.length === 32 &&

@@ -1,7 +1,7 @@
 // Locks the keys of a log with a key management service (KMS). `kms-client.ts` has the protocol. This file checks the
 // service's answers, and turns its failures into our errors.
 
-import { equalBytes, FUNCTION, formatHex, optional, type Rules, readOptions, STRING } from '@leastwise/base'
+import { equalBytes, FUNCTION, formatHex, optional, ownWrapper, type Rules, readOptions, STRING } from '@leastwise/base'
 import { systemClock, systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import { isKmsCiphertext, type KmsCiphertext } from '../../../extras/key-wrappers/kms-ciphertext.ts'
@@ -170,7 +170,7 @@ export function kmsWrapper(givenOptions: KmsWrapperOptions): KeyWrapper {
     return await withKmsClient({ socketPath, timeoutMs, clock, signal }, use)
   }
 
-  return {
+  return ownWrapper({
     id: name === undefined ? 'kms-v2' : `kms-v2-${name}`,
     wrap: onKeyCopy(async (key) => {
       // The service encrypts only this seed. The seed then encrypts the key here, so the service never sees the key.
@@ -214,5 +214,5 @@ export function kmsWrapper(givenOptions: KmsWrapperOptions): KeyWrapper {
       if (key !== null && currentKeyId !== storedKeyId) onKeyChange?.({ from: storedKeyId, to: currentKeyId })
       return key
     },
-  }
+  })
 }

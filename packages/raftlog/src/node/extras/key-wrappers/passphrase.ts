@@ -4,7 +4,7 @@
 // that. Encoded, it is the head of each wrapped key.
 
 import { scrypt } from 'node:crypto'
-import { copyBytes, formatHex, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
+import { copyBytes, formatHex, OBJECT, optional, ownWrapper, type Rules, readOptions } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import {
@@ -158,7 +158,7 @@ export function passphraseWrapper(passphrase: string, options: PassphraseWrapper
   /** The cost and the salt that `wrap` uses. */
   let stretchForWrap: Stretch | null = null
 
-  return {
+  return ownWrapper({
     id: 'passphrase',
     wrap: onKeyCopy(async (plain) => {
       stretchForWrap ??= { cost, salt: random.bytes(SCRYPT_SALT_BYTES) }
@@ -175,5 +175,5 @@ export function passphraseWrapper(passphrase: string, options: PassphraseWrapper
       if (plain !== null && hasCost(stored, cost)) stretchForWrap ??= stored
       return plain
     },
-  }
+  })
 }
