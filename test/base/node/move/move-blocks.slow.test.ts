@@ -157,16 +157,16 @@ describe('moveBlocks', () => {
   })
 
   it.each([
-    [{ from: 'server' }, 'from is a string; give { directory } or { store }'],
+    [{ from: 'server' }, 'from must be { directory } or { store }'],
     [{ from: { directory: undefined } }, 'give either from.directory or from.store'],
     [{ from: { ...NEW.store(), unlockKey } }, 'from has no option "unlockKey"'],
     [{ to: { ...NEW.store(), directory: 'new' } }, 'give either to.directory or to.store'],
-    [{ to: { store: { query: String } } }, 'to.store.read is undefined'],
+    [{ to: { store: { query: String } } }, 'to.store.read must be a function'],
     [{ to: undefined }, 'give either the option to'],
     [{ targetIsLost: true }, 'give either the option to'],
-    [{ to: undefined, targetIsLost: 'false' }, 'targetIsLost is a string'],
-    [{ unlockKey: undefined }, 'unlockKey is undefined'],
-    [{ blocks: [] }, 'blocks is an empty list'],
+    [{ to: undefined, targetIsLost: 'false' }, 'targetIsLost must be true or false'],
+    [{ unlockKey: undefined }, 'unlockKey must be an unlock key'],
+    [{ blocks: [] }, 'blocks must be a list'],
     [{ blocks: ['ca', 'identity'] }, 'only ca, tokens or secrets'],
   ])('refuses the options %j with a TypeError', async (given, words) => {
     const refused = moveBlocks(wrong({ from: NEW.store(), to: NEW.store(), unlockKey, ...given }))

@@ -1,6 +1,7 @@
 // The options of `moveBlocks`, and their checks.
 
-import { checkOption, checkOptions, OPTION_TYPES } from '../../arguments/argument-checks.ts'
+import { checkArgument, type Rule, type Rules, readOptions } from '../../arguments/read-options.ts'
+import { BOOLEAN, DIRECTORY, FUNCTION, listOf, OBJECT, oneOf, optional, UNLOCK_KEYS } from '../../arguments/rules.ts'
 import type { Store } from '../stores/store.ts'
 
 /** The options of `moveBlocks`. */
@@ -21,37 +22,45 @@ export interface MoveBlocksOptions {
 const NAMES = ['ca', 'secrets', 'tokens'] as const
 export type MovableBlock = (typeof NAMES)[number]
 
-const TYPES = {
-  ...OPTION_TYPES,
-  'true or false': (value: unknown): boolean => typeof value === 'boolean',
-  '{ directory } or { store }': OPTION_TYPES['an object'],
-  'a list with only ca, tokens or secrets': (value: unknown): boolean =>
-    Array.isArray(value) && value.length > 0 && Array.from<MovableBlock>(value).every((name) => NAMES.includes(name)),
-}
-const OPTIONS = {
-  from: '{ directory } or { store }',
-  to: '{ directory } or { store }?',
-  targetIsLost: 'true or false?',
-  unlockKey: 'an unlock key or a pair of keys',
-  blocks: 'a list with only ca, tokens or secrets?',
-} as const
-const STORAGE = { directory: 'the path of a directory?', store: 'an object?' } as const
+type Storage = MoveBlocksOptions['from']
 
-function checkStorage(option: 'from' | 'to', given: { readonly directory?: string; readonly store?: Store }): void {
-  const { directory, store } = checkOptions(`moveBlocks: ${option}`, given, STORAGE, TYPES)
-  if ((directory === undefined) === (store === undefined))
+const STORAGE: Rule = { ...OBJECT, expected: '{ directory } or { store }' }
+const BLOCK_NAMES: Rule = listOf('a list with only ca, tokens or secrets', oneOf(...NAMES))
+
+const OPTIONS: Rules<MoveBlocksOptions> = {
+  from: STORAGE,
+  to: optional(STORAGE),
+  targetIsLost: optional(BOOLEAN),
+  unlockKey: UNLOCK_KEYS,
+  blocks: optional({ ...BLOCK_NAMES, test: (names) => BLOCK_NAMES.test(names) && (names as unknown[]).length > 0 }),
+}
+
+function readStorage(option: 'from' | 'to', given: { readonly directory?: string; readonly store?: Store }): Storage {
+  const rules = { directory: optional(DIRECTORY), store: optional(OBJECT) }
+  const { directory, store } = readOptions(`moveBlocks: ${option}`, given, rules)
+  if (directory !== undefined && store === undefined) return { directory }
+  if (directory !== undefined || store === undefined)
     throw new TypeError(`moveBlocks: give either ${option}.directory or ${option}.store`)
-  if (store === undefined) return
   for (const method of ['read', 'append'] as const)
-    checkOption('moveBlocks', `${option}.store.${method}`, store[method], 'a function', TYPES)
+    checkArgument('moveBlocks', `${option}.store.${method}`, store[method], FUNCTION)
+  return { store }
 }
 
-/** Validates the options, and returns the chosen blocks in the order in which they close. */
-export function blocksToMove(options: MoveBlocksOptions): readonly MovableBlock[] {
-  const { from, to, targetIsLost = false, blocks = NAMES } = checkOptions('moveBlocks', options, OPTIONS, TYPES)
+/** The checked options of `moveBlocks`. */
+interface MoveSettings extends Pick<MoveBlocksOptions, 'from' | 'unlockKey'> {
+  readonly to: Storage | undefined
+  /** The chosen blocks, in the order in which they close. */
+  readonly names: readonly MovableBlock[]
+}
+
+export function readMoveOptions(given: MoveBlocksOptions): MoveSettings {
+  const { from, to, unlockKey, targetIsLost = false, blocks = NAMES } = readOptions('moveBlocks', given, OPTIONS)
   if (targetIsLost === (to !== undefined))
     throw new TypeError('moveBlocks: give either the option to, or targetIsLost: true')
-  checkStorage('from', from)
-  if (to !== undefined) checkStorage('to', to)
-  return NAMES.filter((name) => blocks.includes(name))
+  return {
+    from: readStorage('from', from),
+    to: to === undefined ? undefined : readStorage('to', to),
+    unlockKey,
+    names: NAMES.filter((name) => blocks.includes(name)),
+  }
 }

@@ -13,7 +13,7 @@ import { stat } from 'node:fs/promises'
 import { errorCodeOf } from '../../errors/coded-errors.ts'
 import { openBlock } from '../block/open-block.ts'
 import { type MoveErrorClass, moveError, withSideName } from './move-errors.ts'
-import { blocksToMove, type MovableBlock, type MoveBlocksOptions } from './move-options.ts'
+import { type MovableBlock, type MoveBlocksOptions, readMoveOptions } from './move-options.ts'
 import { type Move, moveAll, reopenAll } from './move-steps.ts'
 import type { Side } from './side.ts'
 import { sideInDirectory } from './side-in-directory.ts'
@@ -38,8 +38,7 @@ interface Run {
 }
 
 export async function runMove(options: MoveBlocksOptions, Refusal: MoveErrorClass): Promise<void> {
-  const names = blocksToMove(options)
-  const { from, to, unlockKey } = options
+  const { from, to, unlockKey, names } = readMoveOptions(options)
   const run: Run = { from, to, unlockKey, Refusal, moves: [], wasHalfway: false }
   const runSteps = to === undefined ? reopenAll : moveAll
   try {

@@ -14,7 +14,13 @@ import {
 import { describePollMs, isPollMs } from './poll-interval.ts'
 import { memoryStore } from './store.ts'
 import type * as Engines from './store-engines.ts'
-import { type ReadyStore, readPrefix, readSqlPrefix, type SqlStoreOptions, type StoreOptions } from './store-options.ts'
+import {
+  type ReadyStore,
+  readSqlStoreOptions,
+  readStoreOptions,
+  type SqlStoreOptions,
+  type StoreOptions,
+} from './store-options.ts'
 import { type SqlDialect, storeTables } from './store-tables.ts'
 
 function checkPlace(name: string, index: number): void {
@@ -24,7 +30,7 @@ function checkPlace(name: string, index: number): void {
 }
 
 /** Returns a store whose first call imports the code of the stores, and calls `open`. */
-function loadOnFirstCall({ pollMs }: StoreOptions, open: (engines: typeof Engines) => ReadyStore): ReadyStore {
+function loadOnFirstCall(pollMs: number | undefined, open: (engines: typeof Engines) => ReadyStore): ReadyStore {
   if (pollMs !== undefined && !isPollMs(pollMs)) throw new RangeError(`pollMs must be ${describePollMs()}`)
   let opened: ReadyStore | null = null
   const load = async (name: string, index: number): Promise<ReadyStore> => {
@@ -46,9 +52,9 @@ function loadOnFirstCall({ pollMs }: StoreOptions, open: (engines: typeof Engine
 }
 
 function sqlStore(dialect: SqlDialect, database: SqlDatabase, options: SqlStoreOptions): ReadyStore {
-  const prefix = readSqlPrefix(`${dialect}Store`, options)
-  const tables = options.createTables === false ? null : storeTables(dialect, { prefix })
-  return loadOnFirstCall(options, (engines) => engines.openSqlStore({ dialect, database, prefix, tables }))
+  const { prefix = '', pollMs, createTables = true } = readSqlStoreOptions(`${dialect}Store`, options)
+  const tables = createTables ? storeTables(dialect, { prefix }) : null
+  return loadOnFirstCall(pollMs, (engines) => engines.openSqlStore({ dialect, database, prefix, tables }))
 }
 
 /**
@@ -120,8 +126,9 @@ export function sqliteStore(database: SqliteHandle, options: SqlStoreOptions = {
   if (!isSequelizeInMemory(database)) return sqlStore('sqlite', recognizeSqlite(database), options)
   // Sequelize has only one connection to a database in memory, so the application's rollback would undo our writes.
   // Such a database ends with the process anyway, so a store in memory replaces it.
-  const store = storeInMemory(database, readSqlPrefix('sqliteStore', options))
-  return loadOnFirstCall(options, () => store)
+  const { prefix = '', pollMs } = readSqlStoreOptions('sqliteStore', options)
+  const store = storeInMemory(database, prefix)
+  return loadOnFirstCall(pollMs, () => store)
 }
 
 /**
@@ -143,13 +150,13 @@ export function mongoStore(db: MongoHandle, options: StoreOptions = {}): ReadySt
     throw new TypeError(
       'mongoStore: the first argument is not a supported database; give client.db(NAME) of the package mongodb',
     )
-  const prefix = readPrefix('mongoStore', options)
-  return loadOnFirstCall(options, (engines) => engines.openMongoStore(db, prefix))
+  const { prefix = '', pollMs } = readStoreOptions('mongoStore', options)
+  return loadOnFirstCall(pollMs, (engines) => engines.openMongoStore(db, prefix))
 }
 
 /**
  * Creates a `Store` in Redis or Valkey. Give it a client of `redis` or `ioredis`. The server needs `appendonly yes` and
- * `appendfsync always`, and must not evict keys.
+ * `appendfsync always`, and must not evict keys. If it shows `appendonly no`, no new state is created in it.
  *
  * @example
  * ```ts
@@ -170,6 +177,6 @@ export function redisStore(
     throw new TypeError(
       'redisStore: the first argument is not a supported client; give a client of the package redis or ioredis',
     )
-  const prefix = readPrefix('redisStore', options)
-  return loadOnFirstCall(options, (engines) => engines.openRedisStore(client as RedisHandle, prefix))
+  const { prefix = '', pollMs } = readStoreOptions('redisStore', options)
+  return loadOnFirstCall(pollMs, (engines) => engines.openRedisStore(client as RedisHandle, prefix))
 }

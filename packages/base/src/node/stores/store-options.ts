@@ -1,6 +1,7 @@
 // The options of the ready-made stores, and their checks.
 
-import { checkOptions, OPTION_TYPES } from '../../arguments/argument-checks.ts'
+import { type Rule, readOptions } from '../../arguments/read-options.ts'
+import { BOOLEAN, optional, POSITIVE_WHOLE_NUMBER, textRule } from '../../arguments/rules.ts'
 import type { Store } from './store.ts'
 
 /**
@@ -33,21 +34,31 @@ export interface SqlStoreOptions extends StoreOptions {
 }
 
 const MAX_PREFIX_CHARS = 40
-const WANTED = { prefix: 'a string?', pollMs: 'a whole number from 1 up?' } as const
 
-/** Checks the options of a store in MongoDB or Redis, and returns the prefix. */
-export function readPrefix(call: string, options: StoreOptions): string {
-  const { prefix = '' } = checkOptions(call, options, WANTED, OPTION_TYPES)
-  if (prefix.length <= MAX_PREFIX_CHARS && /^[\w.:-]*$/.test(prefix)) return prefix
-  throw new TypeError(`${call}: prefix is not valid; give at most ${MAX_PREFIX_CHARS} letters, digits or _ . : -`)
+const prefixRule = (characters: string, pattern: RegExp): Rule =>
+  optional(
+    textRule(
+      `at most ${MAX_PREFIX_CHARS} ${characters}`,
+      (prefix) => prefix.length <= MAX_PREFIX_CHARS && pattern.test(prefix),
+    ),
+  )
+
+/** Returns the checked options of a store in MongoDB or Redis. */
+export function readStoreOptions(call: string, given: StoreOptions): StoreOptions {
+  return readOptions(call, given, {
+    prefix: prefixRule('letters, digits or _ . : -', /^[\w.:-]*$/),
+    pollMs: optional(POSITIVE_WHOLE_NUMBER),
+  })
 }
 
-/** Checks the options of a store in an SQL database, and returns the prefix, which becomes part of each statement. */
-export function readSqlPrefix(call: string, options: SqlStoreOptions): string {
-  const types = { ...OPTION_TYPES, 'true or false': (value: unknown) => typeof value === 'boolean' }
-  const { prefix = '' } = checkOptions(call, options, { ...WANTED, createTables: 'true or false?' }, types)
-  if (prefix.length <= MAX_PREFIX_CHARS && /^([a-z_][a-z0-9_]*\.)?([a-z_][a-z0-9_]*)?$/.test(prefix)) return prefix
-  throw new TypeError(
-    `${call}: prefix is not valid; give at most ${MAX_PREFIX_CHARS} lower-case letters, digits or underscores, such as shop_`,
-  )
+/** Returns the checked options of a store in an SQL database. The prefix becomes part of each statement. */
+export function readSqlStoreOptions(call: string, given: SqlStoreOptions): SqlStoreOptions {
+  return readOptions(call, given, {
+    prefix: prefixRule(
+      'lower-case letters, digits or underscores, such as shop_',
+      /^([a-z_][a-z0-9_]*\.)?([a-z_][a-z0-9_]*)?$/,
+    ),
+    pollMs: optional(POSITIVE_WHOLE_NUMBER),
+    createTables: optional(BOOLEAN),
+  })
 }

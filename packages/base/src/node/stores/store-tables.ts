@@ -1,7 +1,7 @@
 // The definitions of the tables of an SQL store. Applications have copied them into their migrations, so they must not
 // change.
 
-import { readSqlPrefix, type StoreOptions } from './store-options.ts'
+import { readSqlStoreOptions, type StoreOptions } from './store-options.ts'
 
 export type SqlDialect = 'mysql' | 'postgres' | 'sqlite'
 
@@ -50,6 +50,7 @@ export function storeTables(
   options: Pick<StoreOptions, 'prefix'> = {},
 ): readonly string[] {
   if (!Object.hasOwn(TABLES, dialect)) throw new TypeError("storeTables: give 'postgres', 'mysql' or 'sqlite'")
-  const prefix = quotePrefix(dialect, readSqlPrefix('storeTables', options))
-  return TABLES[dialect].map((table) => `CREATE TABLE IF NOT EXISTS ${prefix}${table}`)
+  const { prefix = '' } = readSqlStoreOptions('storeTables', options)
+  const quotedPrefix = quotePrefix(dialect, prefix)
+  return TABLES[dialect].map((table) => `CREATE TABLE IF NOT EXISTS ${quotedPrefix}${table}`)
 }
