@@ -1,11 +1,12 @@
 // These clients send an append again if its answer is lost. If another writer has trimmed the record meanwhile, the
-// database refuses the second copy. A store must not pass that on as `false`, or a block makes its change twice.
+// database refuses the second copy. A journal must then find its own record in the snapshot, or it counts twice.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { mysqlStore, postgresStore, type ReadyStore, redisStore, type SqlHandle } from '@leastwise/base/node'
-import { expect, it, onTestFinished } from 'vitest'
+import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { freePort } from '../support/free-port.ts'
@@ -26,7 +27,6 @@ type RedisClient = Parameters<typeof redisStore>[0] &
 type Sequelize = SqlHandle & { readonly close: () => Promise<void> }
 
 const HOST = '127.0.0.1'
-const RECORD = Buffer.from('the heron stands in the river')
 /** SQL drivers may send a statement apart from its values. So the name of the records marks an append. */
 const NAME = 'kingfisher'
 const ignore = (): void => undefined
@@ -35,20 +35,29 @@ const portOf = (url: string): number => Number(new URL(url).port)
 const { load } = useProject(['pg@8.23.1', 'mysql2@3.27.0', 'sequelize@6.37.8', 'redis@6.4.0', 'ioredis@6.2.0'])
 
 /** `store` reaches the database through the relay, and `other` directly. */
-async function expectNoFalseRefusal(store: ReadyStore, other: ReadyStore, relay: LossyRelay): Promise<void> {
-  expect([await store.append(NAME, 0, RECORD), await store.append(NAME, 1, RECORD)]).toEqual([true, true])
-  const cut = relay.loseAnswerTo(NAME)
-  const outcome = store.append(NAME, 2, RECORD).catch(String)
-  await until('the first copy', async () => (await other.read(NAME, 2)).length > 0)
-  expect(await other.append(NAME, 3, RECORD)).toBe(true)
-  await other.trim(NAME, 3)
+async function expectStoredOnce(store: ReadyStore, other: ReadyStore, relay: LossyRelay): Promise<void> {
+  const evolve = (sum: number, { amount }: { readonly amount: number }): number => sum + amount
+  const options = { name: NAME, unlockKey: generateUnlockKey(), initial: 0, evolve }
+  const append = vi.fn(store.append)
+  await using one = await openJournal({ ...options, store: { ...store, append, pollMs: 60_000 } })
+  await using two = await openJournal({ ...options, store: other })
+  let cut = ignore
+  append.mockImplementationOnce(async (...given) => {
+    cut = relay.loseAnswerTo(NAME)
+    return await store.append(...given)
+  })
+  const appending = one.append({ amount: 100 })
+  await until('the first copy', async () => await two.sync().then(() => two.state === 100))
+  // `lock` writes a snapshot, and trims the records before it.
+  await two.lock({ unlockKey: options.unlockKey })
   cut()
-  expect(await outcome).toContain('the record may be stored')
-  // On a healthy connection, a trimmed index is an ordinary lost race.
-  expect([await store.append(NAME, 2, RECORD), await store.append(NAME, 4, RECORD)]).toEqual([false, true])
+  await appending
+  expect(append.mock.settledResults.at(-1)).toEqual({ type: 'fulfilled', value: false })
+  await two.sync()
+  expect([one.state, two.state]).toEqual([100, 100])
 }
 
-describePeer('redisStore does not report a lost race for its own append', needs('redis-server'), () => {
+describePeer('redisStore stores a repeated append once', needs('redis-server'), () => {
   function openIoredis(port: number): RedisClient {
     const client = new (load('ioredis') as new (port: number, host: string) => RedisClient)(port, HOST)
     onTestFinished(() => client.disconnect())
@@ -76,7 +85,7 @@ describePeer('redisStore does not report a lost race for its own append', needs(
 
   it('through ioredis', async () => {
     const { direct, relay } = await startRedis()
-    await expectNoFalseRefusal(redisStore(openIoredis(relay.port)), redisStore(direct), relay)
+    await expectStoredOnce(redisStore(openIoredis(relay.port)), redisStore(direct), relay)
   })
 
   it('through createSentinel of redis', async () => {
@@ -86,7 +95,7 @@ describePeer('redisStore does not report a lost race for its own append', needs(
     const client = createSentinel({ name: 'shop', sentinelRootNodes }).on('error', ignore)
     await client.connect()
     onTestFinished(async () => await client.destroy())
-    await expectNoFalseRefusal(redisStore(client), redisStore(direct), relay)
+    await expectStoredOnce(redisStore(client), redisStore(direct), relay)
   })
 
   it('through ioredis.Cluster', async () => {
@@ -98,11 +107,11 @@ describePeer('redisStore does not report a lost race for its own append', needs(
     const { Cluster } = load('ioredis') as { readonly Cluster: new (nodes: readonly object[]) => RedisClient }
     const client = new Cluster([{ host: HOST, port: relay.port }]).on('error', ignore)
     onTestFinished(() => client.disconnect())
-    await expectNoFalseRefusal(redisStore(client), redisStore(direct), relay)
+    await expectStoredOnce(redisStore(client), redisStore(direct), relay)
   })
 })
 
-async function expectNoFalseRefusalOfSequelize(toStore: typeof postgresStore, url: string): Promise<void> {
+async function expectStoredOnceOfSequelize(toStore: typeof postgresStore, url: string): Promise<void> {
   const open = (port: number): ReadyStore => {
     const { Sequelize } = load('sequelize') as { readonly Sequelize: new (url: string, options: object) => Sequelize }
     const sequelize = new Sequelize(Object.assign(new URL(url), { port }).href, { retry: { max: 5 } })
@@ -110,21 +119,21 @@ async function expectNoFalseRefusalOfSequelize(toStore: typeof postgresStore, ur
     return toStore(sequelize)
   }
   const relay = await startLossyRelay(portOf(url))
-  await expectNoFalseRefusal(open(relay.port), open(portOf(url)), relay)
+  await expectStoredOnce(open(relay.port), open(portOf(url)), relay)
 }
 
-describePeer('postgresStore does not report a lost race for its own append', needs('initdb', 'pgbouncer'), () => {
+describePeer('postgresStore stores a repeated append once', needs('initdb', 'pgbouncer'), () => {
   it('through Sequelize with retries', async () => {
     const postgres = await startPostgres()
     onTestFinished(postgres.close)
-    await expectNoFalseRefusalOfSequelize(postgresStore, (await postgres.createDatabase()).url)
+    await expectStoredOnceOfSequelize(postgresStore, (await postgres.createDatabase()).url)
   })
 })
 
-describePeer('mysqlStore does not report a lost race for its own append', needs('mariadbd'), () => {
+describePeer('mysqlStore stores a repeated append once', needs('mariadbd'), () => {
   it('through Sequelize with retries', async () => {
     const mariadb = await startMariadb()
     onTestFinished(mariadb.close)
-    await expectNoFalseRefusalOfSequelize(mysqlStore, await mariadb.createDatabase())
+    await expectStoredOnceOfSequelize(mysqlStore, await mariadb.createDatabase())
   })
 })

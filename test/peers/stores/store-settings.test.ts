@@ -170,13 +170,14 @@ describePeer('postgresStore with synchronous_commit off', needs('initdb', 'pgbou
     await until('both records on the standby', async () => (await copy.query('TABLE block_records')).rowCount === 2)
   })
 
-  it('warns of fsync and of an unlogged table', async () => {
+  it('warns of fsync and of an unlogged table, and begins no state in that table', async () => {
     const { url, query } = await postgres.createDatabase()
     const pool = connect(url)
     await expectWarning(postgresStore(pool), /^postgresStore: .*set fsync to on$/m)
+    await postgresStore(pool).append('a', 0, RECORD)
     await query('ALTER TABLE block_records SET UNLOGGED')
     await expectWarning(postgresStore(pool), /postgresStore: .*UNLOGGED/)
-    await postgresStore(pool).append('a', 0, RECORD)
+    await expect(postgresStore(pool).append('b', 0, RECORD)).rejects.toThrow('SET LOGGED')
     await query('ALTER TABLE block_records SET LOGGED; ALTER TABLE block_names SET LOGGED')
     expect(await query("SELECT FROM pg_class WHERE relname LIKE 'block%' AND relpersistence = 'u'")).toEqual([])
     expect(await postgresStore(pool).read('a', 0)).toHaveLength(1)
@@ -276,6 +277,7 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
     await pool.query('ALTER TABLE fleet.block_records ENGINE = MyISAM')
     await pool.query('SET GLOBAL innodb_flush_log_at_trx_commit = 2')
     const advice = await expectWarning(mysqlStore(pool, { prefix: 'fleet.' }), /innodb_flush_log_at_trx_commit.*InnoDB/)
+    await expect(mysqlStore(pool, { prefix: 'fleet.' }).append('b', 0, RECORD)).rejects.toThrow('InnoDB')
     await pool.query(`SET GLOBAL ${/innodb_\w+ to \d/.exec(advice)![0].replace(' to ', ' = ')}`)
     await pool.query(`ALTER TABLE fleet.block_records ${/ENGINE = \w+/.exec(advice)![0]}`)
     await mysqlStore(pool, { prefix: 'fleet.' }).append('a', 1, RECORD)
@@ -315,6 +317,7 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
     await pool.query('DELETE FROM block_records WHERE at = 1')
     await pool.query('SET GLOBAL read_only = 1')
     await expect(store.read('a', 1)).rejects.toThrow('replica')
+    await expect(store.append('a', 1, RECORD)).rejects.toThrow('connect to the primary')
     await pool.query('SET GLOBAL read_only = 0')
     expect(await store.read('a', 1)).toEqual([])
   })
@@ -464,18 +467,31 @@ describePeer('redisStore', needs('redis-server'), () => {
   })
 
   it('advises a way to appendonly that keeps the records', async () => {
-    const server = await start('--appendonly', 'no', '--appendfsync', 'no')
+    const server = await start('--appendfsync', 'no')
     const client = openIoredis(server)
+    collectWarnings()
+    await redisStore(client).append('a', 0, RECORD)
+    await client.call('CONFIG', 'SET', 'appendonly', 'no')
     const store = redisStore(client)
     const advice = await expectWarning(store, 'CONFIG SET')
-    await store.append('a', 0, RECORD)
+    await store.append('a', 1, RECORD)
     const settings = /(?<=CONFIG SET with ).*(?=, and only then)/.exec(advice)![0].split(/, | and /)
     for (const setting of settings) await client.call('CONFIG', 'SET', ...setting.split(' '))
     const isWritten = /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/
     await until('the file', async () => isWritten.test(String(await client.call('INFO'))))
     server.configure(settings.flatMap((setting) => `--${setting}`.split(' ')))
     await server.crash()
-    expect(await redisStore(openIoredis(server)).read('a', 0)).toHaveLength(1)
+    expect(await redisStore(openIoredis(server)).read('a', 0)).toHaveLength(2)
+  })
+
+  it('begins no state without appendonly, through each client', async () => {
+    const server = await start('--appendonly', 'no')
+    collectWarnings()
+    for (const client of [openIoredis(server), await openRedis('createClient', { url: server.url })])
+      await expect(openCa({ store: redisStore(client), unlockKey: generateUnlockKey() })).rejects.toThrow(
+        'appendonly yes',
+      )
+    expect(await openIoredis(server).call('DBSIZE')).toBe(0)
   })
 
   it('advises a command that turns no-appendfsync-on-rewrite off, and changes no key', async () => {

@@ -19,7 +19,7 @@ export interface TestServer {
 
 const SERVERS = {
   mongod: { scheme: 'mongodb', flags: ['--dbpath', '.', '--bind_ip', '127.0.0.1', '--nounixsocket'] },
-  'valkey-server': { scheme: 'redis', flags: ['--bind', '127.0.0.1'] },
+  'valkey-server': { scheme: 'redis', flags: ['--bind', '127.0.0.1', '--appendonly', 'yes'] },
   'redis-server': {
     scheme: 'redis',
     flags: [

@@ -102,7 +102,7 @@ it.each(['commit', 'rewrite'] as const)(
   },
 )
 
-it('a large change that has failed is not repeated if another process has trimmed its index', async () => {
+it('a large change without an answer counts once if another process has trimmed its index', async () => {
   const { store, real } = spiedStore()
   const table = await openTable({ store })
   const other = await openTable({ store: real })
@@ -111,6 +111,6 @@ it('a large change that has failed is not repeated if another process has trimme
     await other.remove('task')
     throw TIMEOUT
   })
-  await expect(table.set('task', 'x'.repeat(300_000))).rejects.toThrowCode('STORE_FAILED')
+  await table.set('task', 'x'.repeat(300_000))
   expect(await other.sync()).toEqual({})
 })

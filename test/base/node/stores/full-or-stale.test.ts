@@ -55,23 +55,35 @@ it('SQLite without a journal counts as full only on a full disk', requires('moun
   expect(await failsAsFull(sqliteStore({ query }))).toBe(true)
 })
 
-it('mysqlStore asks for read_only once a second, warns once, and still writes', async () => {
-  const warnings = catchWarnings()
-  using now = vi.spyOn(performance, 'now')
-  const askedAt: number[] = []
-  const query = (sql: string): unknown => {
-    if (sql.startsWith('INSERT')) return { affectedRows: 1 }
-    if (!/@@read_only.*FOR UPDATE/.test(sql)) return []
-    askedAt.push(performance.now())
-    return performance.now() > 0 ? [{ found: 1 }] : []
+describe('mysqlStore', () => {
+  function mockMysql(findReadOnly: () => unknown[]) {
+    const insert = vi.fn((_sql: string) => ({ affectedRows: 1 }))
+    const query = (sql: string): unknown => {
+      if (sql.startsWith('INSERT')) return insert(sql)
+      return /@@read_only.*FOR UPDATE/.test(sql) ? findReadOnly() : []
+    }
+    return { store: mysqlStore({ query }), insert }
   }
-  const store = mysqlStore({ query })
-  for (const time of [0, 999, 1000, 5000]) {
-    now.mockReturnValue(time)
+
+  it('asks for read_only before each append, and sends none while it is on', async () => {
+    const findReadOnly = vi.fn((): unknown[] => [])
+    const { store, insert } = mockMysql(findReadOnly)
     expect(await store.append('a', 1, RECORD)).toBe(true)
-  }
-  expect(askedAt).toEqual([0, 1000])
-  expect(warnings()).toHaveLength(1)
+    findReadOnly.mockReturnValueOnce([{ found: 1 }])
+    await expect(store.append('a', 2, RECORD)).rejects.toThrow('connect to the primary')
+    expect(insert).toHaveBeenCalledExactlyOnceWith(expect.not.stringContaining('read_only'))
+    expect(await store.append('a', 2, RECORD)).toBe(true)
+  })
+
+  it.each([
+    ['ER_UNKNOWN_SYSTEM_VARIABLE', true],
+    ['ECONNRESET', expect.stringContaining('ECONNRESET')],
+  ])('judges the error %s of that question', async (code, expected) => {
+    const { store } = mockMysql(() => {
+      throw Object.assign(new Error('failed'), { code })
+    })
+    expect(await store.append('a', 1, RECORD).catch(String)).toEqual(expected)
+  })
 })
 
 describe('postgresStore', () => {

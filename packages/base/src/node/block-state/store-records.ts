@@ -17,6 +17,8 @@ import { createHeader, damaged, decodeHeader, type FileHeader } from './state-fi
 // - name: `ca`, `tokens` or `identity`
 // - snapshot: the first line of a state file, LF, and a box under that line's file key. The box has the JSON
 //   `{ id, events }` with the whole state. The associated data is the line, a space, and the index
+// - `priorTags`: an optional field of a snapshot, before `events`. It is one string with the tags of up to 64 records
+//   that directly precede the snapshot: in hex, the oldest first, and separated by spaces. Release 0.16 ignores it
 // - any other record: LF, and a box of the same form with further events. The associated data also has a space and the
 //   tag of the previous record in hex
 // - `id`: a random id of the state, which only `moveBlocks` changes
@@ -29,6 +31,9 @@ import { createHeader, damaged, decodeHeader, type FileHeader } from './state-fi
 const LF = 0x0a
 const LINE_END = /* @__PURE__ */ Uint8Array.of(LF)
 const TAG_BYTES = 16
+// Limit: records of other processes, from an unanswered append to their last snapshot.
+// Beyond it: `STORE_FAILED`, and the change may be stored.
+const LISTED_TAGS = 64
 
 /** The last record that a block has read or written. The next record is encrypted for this position. */
 export interface Position {
@@ -41,6 +46,10 @@ export interface Position {
   readonly roomBytes: number
   readonly snapshotBytes: number
   readonly snapshotIndex: number
+  /** The tags of the records that directly precede the last snapshot, as far as it lists them. */
+  readonly tagsBeforeSnapshot: readonly string[]
+  /** The tags of the last records, up to this one. The next snapshot lists them. */
+  readonly recentTags: readonly string[]
 }
 
 /** A record, and the position after it. */
@@ -59,38 +68,58 @@ export const isSnapshot = ({ record }: StoredRecord): boolean => record[0] !== L
 
 export const tagOf = ({ record }: StoredRecord): string => Buffer.from(record.subarray(-TAG_BYTES)).toString('hex')
 
-function positionAtSnapshot({ name }: Block, stored: StoredRecord, header: FileHeader, id: string): Position {
-  const snapshotBytes = stored.record.length
-  // An identity keeps few records, because they hold its former private keys.
-  const roomBytes = snapshotBytes + (name === 'identity' ? 0 : MIN_GROWTH_BYTES)
-  return { index: stored.index, tag: tagOf(stored), header, id, roomBytes, snapshotBytes, snapshotIndex: stored.index }
+/** Returns the tag of a record that the last snapshot has replaced, or undefined if the snapshot does not list it. */
+export function tagOfTrimmed({ snapshotIndex, tagsBeforeSnapshot }: Position, index: number): string | undefined {
+  const firstListedIndex = snapshotIndex - tagsBeforeSnapshot.length
+  return tagsBeforeSnapshot[index - firstListedIndex]
 }
 
-const positionAfter = (before: Position, stored: StoredRecord): Position => ({
-  ...before,
-  index: stored.index,
-  tag: tagOf(stored),
-  roomBytes: before.roomBytes - stored.record.length,
-})
+const withNewTag = (tags: readonly string[], tag: string): readonly string[] => [...tags, tag].slice(-LISTED_TAGS)
+
+/** The fields of a snapshot beside its events. */
+interface SnapshotFields {
+  readonly id: string
+  /** It is no JSON list, because `parseRecord` takes the first list of a long record for its events. */
+  readonly priorTags?: string | undefined
+}
+
+function positionAtSnapshot(
+  { name }: Block,
+  stored: StoredRecord,
+  header: FileHeader,
+  { id, priorTags = '' }: SnapshotFields,
+): Position {
+  const { index } = stored
+  const tag = tagOf(stored)
+  const snapshotBytes = stored.record.length - priorTags.length
+  // An identity keeps few records, because they hold its former private keys.
+  const roomBytes = snapshotBytes + (name === 'identity' ? 0 : MIN_GROWTH_BYTES)
+  const tagsBeforeSnapshot = priorTags === '' ? [] : priorTags.split(' ')
+  const recentTags = withNewTag(tagsBeforeSnapshot, tag)
+  return { index, tag, header, id, roomBytes, snapshotBytes, snapshotIndex: index, tagsBeforeSnapshot, recentTags }
+}
+
+function positionAfter(before: Position, stored: StoredRecord): Position {
+  const tag = tagOf(stored)
+  const roomBytes = before.roomBytes - stored.record.length
+  return { ...before, index: stored.index, tag, roomBytes, recentTags: withNewTag(before.recentTags, tag) }
+}
 
 /** Encrypts the whole state with a new key. `before` is null for the first record. */
 export async function sealSnapshot(
   block: Block,
-  before: Pick<Position, 'id' | 'index'> | null,
+  before: (Pick<Position, 'id' | 'index'> & Partial<Pick<Position, 'recentTags'>>) | null,
   events: readonly unknown[],
   wrapper: KeyWrapper | null,
 ): Promise<SealedRecord> {
   const header = await createHeader(block, wrapper, 1)
   const index = before === null ? 0 : before.index + 1
-  const id = before === null ? randomUUID() : before.id
-  const box = await sealList(
-    header.key,
-    [`{"id":${JSON.stringify(id)},"events":`, events, '}'],
-    `${header.line} ${index}`,
-  )
+  const fields: SnapshotFields = { id: before?.id ?? randomUUID(), priorTags: before?.recentTags?.join(' ') }
+  const openObject = JSON.stringify(fields).slice(0, -1)
+  const box = await sealList(header.key, [`${openObject},"events":`, events, '}'], `${header.line} ${index}`)
   const stored = { index, record: Buffer.concat([Buffer.from(`${header.line}\n`), ...box]) }
   warnIfLarge(block, stored.record.length)
-  return { ...stored, position: positionAtSnapshot(block, stored, header, id) }
+  return { ...stored, position: positionAtSnapshot(block, stored, header, fields) }
 }
 
 /** Encrypts the JSON of events as the record after `before`. */
@@ -117,7 +146,7 @@ export async function openRecord(
 ): Promise<OpenRecord> {
   const { index, record } = stored
   const lineEnd = record.indexOf(LF)
-  type Content = Pick<OpenRecord, 'claimMs' | 'events'> & Pick<Position, 'id'>
+  type Content = Pick<OpenRecord, 'claimMs' | 'events'> & SnapshotFields
   const decrypt = ({ key, line }: FileHeader, place: string): Content => {
     const plain = openBox(key, record.subarray(lineEnd + 1), `${line} ${place}`)
     if (plain === null) throw damaged(block)
@@ -127,8 +156,8 @@ export async function openRecord(
   if (hasHeaderLine) {
     const headerLine = Buffer.from(record.subarray(0, lineEnd)).toString('latin1')
     const header = await decodeHeader(block, headerLine, offeredWrapper)
-    const { id, events } = decrypt(header, String(index))
-    return { index, record, events, position: positionAtSnapshot(block, stored, header, id) }
+    const { events, ...fields } = decrypt(header, String(index))
+    return { index, record, events, position: positionAtSnapshot(block, stored, header, fields) }
   }
   if (lineEnd < 0 || before === null) throw damaged(block)
   const { events, claimMs } = decrypt(before.header, `${index} ${before.tag}`)

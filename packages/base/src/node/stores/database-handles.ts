@@ -57,10 +57,14 @@ export const hasMethod = (handle: unknown, name: string): boolean => typeof memb
  */
 const OF_ONE_CONNECTION = ['beginTransaction', 'escapeLiteral', 'release', 'rollback', 'savepoint']
 
-/** Refuses a single connection or a transaction. The application's rollback there would undo an acknowledged record. */
-function refuseOneConnection(call: string, handle: unknown): void {
+/** Whether this is a single connection or a transaction. The application's rollback there would undo a stored record. */
+export function isOneConnection(handle: unknown): boolean {
   const isTransaction = memberOf(handle, 'isTransaction') === true || memberOf(handle, 'queryRunner') !== undefined
-  if (isTransaction || OF_ONE_CONNECTION.some((name) => hasMethod(handle, name)))
+  return isTransaction || OF_ONE_CONNECTION.some((name) => hasMethod(handle, name))
+}
+
+function refuseOneConnection(call: string, handle: unknown): void {
+  if (isOneConnection(handle))
     throw new TypeError(
       `${call}: a single connection or a transaction is not safe, because your rollback would undo a stored change; give the pool or the ORM`,
     )

@@ -151,7 +151,7 @@ function openInDatabase(db: Database, collectionName: string): ReadyStore {
     const { setName, msg, secondary } = (await db.command?.({ hello: 1 }, { readPreference: 'primary' })) ?? {}
     isReplicated = setName !== undefined || msg === 'isdbgrid'
     // `unsafe` lists the server's settings that can lose a write. `hiding` says why a read can lack records.
-    return { unsafe: [], hiding: secondary === true ? IS_REPLICA : undefined }
+    return { unsafe: [], volatile: undefined, hiding: secondary === true ? IS_REPLICA : undefined }
   }
   // Makes all earlier writes durable. A single server of MongoDB 8 acknowledges `w: 'majority'` before it has flushed
   // its journal. An update with `JOURNALED` makes it flush, even this one, which changes nothing. That is harmless on a

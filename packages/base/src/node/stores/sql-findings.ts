@@ -1,7 +1,8 @@
 // Asks an SQL server about its settings, and warns of those that could lose or hide records. It also explains the
 // errors whose text does not name the cause, and asks PostgreSQL whether a write may make itself durable.
 //
-// A finding is `unsafe` if a crash can lose an acknowledged write, and `hiding` if a read can lack stored records.
+// A finding is `unsafe` if a crash can lose an acknowledged write, `volatile` if it loses or damages a whole table, and
+// `hiding` if a read can lack stored records.
 
 import { statfs } from 'node:fs/promises'
 import { emitWarning } from '../warning.ts'
@@ -27,6 +28,8 @@ function askPostgres(prefix: string): Questions {
       'set fsync to on': "WHERE current_setting('fsync') = 'off'",
       'let commits wait for the synchronous standby, with synchronous_commit on':
         "WHERE current_setting('synchronous_standby_names') <> '' AND current_setting('synchronous_commit') IN ('off', 'local')",
+    },
+    volatile: {
       'a crash empties an UNLOGGED table, so run ALTER TABLE with SET LOGGED for both tables': `${tables} AND relpersistence = 'u'`,
     },
     hiding: {
@@ -45,6 +48,8 @@ function askMysql(prefix: string): Questions {
       'set innodb_flush_log_at_trx_commit to 1': 'FROM DUAL WHERE @@innodb_flush_log_at_trx_commit IN (0, 2)',
       'set sync_binlog to 1':
         'FROM DUAL WHERE @@log_bin AND @@sync_binlog <> 1 AND @@innodb_flush_log_at_trx_commit <> 3',
+    },
+    volatile: {
       'give the table ENGINE = InnoDB': `FROM information_schema.tables WHERE ${table} AND engine IN ('MyISAM', 'MEMORY')`,
     },
     hiding: { [IS_REPLICA]: "FROM DUAL WHERE @@read_only NOT IN ('0', 'OFF')" },
@@ -59,6 +64,7 @@ function askSqlite(): Questions {
       'set PRAGMA journal_mode to WAL or DELETE': `${file} AND journal_mode IN ('off', 'memory')`,
       'set PRAGMA synchronous to FULL': `${file} AND synchronous < 2`,
     },
+    volatile: {},
     hiding: {},
   }
 }
@@ -70,8 +76,8 @@ const valuesIn = (result: unknown): readonly unknown[] =>
 /** Asks all questions in one query. */
 export async function inspectSql(run: RunStatement, dialect: SqlDialect, prefix: string): Promise<Findings> {
   const askDialect = { postgres: askPostgres, mysql: askMysql, sqlite: askSqlite }[dialect]
-  const { unsafe, hiding } = askDialect(quotePrefix(dialect, prefix))
-  const questions = Object.entries({ ...unsafe, ...hiding })
+  const { unsafe, volatile, hiding } = askDialect(quotePrefix(dialect, prefix))
+  const questions = Object.entries({ ...unsafe, ...volatile, ...hiding })
   // Each question that applies gives one row with its own number.
   const union = questions
     .map(([, clauses], number) => `SELECT 'finding ${number}' AS found ${clauses}`)
@@ -80,29 +86,32 @@ export async function inspectSql(run: RunStatement, dialect: SqlDialect, prefix:
   // without one.
   const found = valuesIn(await run(query(`${union} LIMIT 100`)))
   const texts = questions.filter((_, number) => found.includes(`finding ${number}`)).map(([text]) => text)
-  return { unsafe: texts.filter((text) => text in unsafe), hiding: texts.find((text) => text in hiding) }
+  return {
+    unsafe: texts.filter((text) => text in unsafe || text in volatile),
+    volatile: texts.find((text) => text in volatile),
+    hiding: texts.find((text) => text in hiding),
+  }
 }
 
-const READ_ONLY_CHECK_MS = 1000
-
 /**
- * MariaDB lets a privileged user write to a read-only server, such as a demoted primary. That may be on purpose, so the
- * returned function only warns, and only once.
+ * Returns the first column of each row, or an empty list if the server refuses the question, as an emulation may. The
+ * question gets a second attempt. If that fails too, only a lost connection rejects.
  */
-export function createReadOnlyWarning(run: RunStatement, question: Statement | undefined): () => Promise<void> {
-  let nextCheckAt = 0
-  return async () => {
-    if (question === undefined || performance.now() < nextCheckAt) return
-    nextCheckAt = performance.now() + READ_ONLY_CHECK_MS
-    const ask = async (): Promise<boolean> => rowsOf(await run(question)).length > 0
-    const isReadOnly = await ask().catch(() => false)
-    if (!isReadOnly) return
-    // One warning is enough, so no further check is ever due.
-    nextCheckAt = Infinity
-    emitWarning(
-      'the database has read_only on; if this user can still write, a stale replica serves evicted nodes; connect to the primary, with a user that has privileges only on its own database',
-    )
-  }
+async function askIfPossible(run: RunStatement, question: Statement): Promise<readonly unknown[]> {
+  const ask = async (): Promise<readonly unknown[]> => valuesIn(await run(question))
+  return await ask()
+    .catch(ask)
+    .catch((error: unknown) => {
+      if (isLostConnection(error)) throw error
+      return []
+    })
+}
+
+/** MariaDB lets a privileged user write to a read-only server, such as a demoted primary. No other server would get that. */
+export async function failIfReadOnly(run: RunStatement, { findReadOnly }: Statements): Promise<void> {
+  if (findReadOnly === undefined) return
+  const found = await askIfPossible(run, findReadOnly)
+  if (found.length > 0) throw new Error(IS_REPLICA)
 }
 
 /** XFS refuses a new file while it still reports some free blocks. */
@@ -145,14 +154,7 @@ export function createWriteChooser(run: RunStatement, statements: Statements): (
   }
   return async () => {
     if (chosen !== null) return chosen
-    const ask = async (): Promise<readonly unknown[]> => valuesIn(await run(durable.ask))
-    // The question gets a second attempt. If that fails too, only a lost connection fails the write.
-    const [answer] = await ask()
-      .catch(ask)
-      .catch((error: unknown) => {
-        if (isLostConnection(error)) throw error
-        return []
-      })
+    const [answer] = await askIfPossible(run, durable.ask)
     if (answer === 'allowed') chosen = durable.writes
     if (answer === 'denied') deny()
     return chosen ?? statements
