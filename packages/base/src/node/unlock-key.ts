@@ -21,3 +21,9 @@ export function generateUnlockKey(): string {
   bytes.fill(0)
   return text
 }
+
+/** The refusal to create a state while the option `unlockKey` is present and `undefined`. A stored state still opens. */
+export const unsetUnlockKeyError = (call: string): TypeError =>
+  new TypeError(
+    `${call}: unlockKey is undefined, so a new state would be stored unencrypted; give the key, or omit the option if you mean that`,
+  )

@@ -73,7 +73,13 @@ describe('after an append has failed with EIO', requires('Linux'), () => {
   }
 
   /** The record stays readable, as it does in the page cache. */
-  async function failAppendAndClose({ canCut }: { readonly canCut: boolean }) {
+  async function failAppendAndClose({
+    canCut,
+    canReplace = false,
+  }: {
+    readonly canCut: boolean
+    readonly canReplace?: boolean
+  }) {
     const { table, path, flushes, size } = await openRecorded()
     vi.mocked(writeFile).mockImplementationOnce((_file, text, done) => {
       appendFileSync(path, text as string)
@@ -81,6 +87,7 @@ describe('after an append has failed with EIO', requires('Linux'), () => {
     })
     if (!canCut) await failOnce('truncate')
     await expect(table.set('failed')).rejects.toThrow()
+    if (!canReplace) await failOnce('writeFile')
     await table.close()
     flushes()
     return { directory: dirname(path), size, flushes: () => flushes().filter((flush) => flush.startsWith('/tokens')) }
@@ -92,11 +99,19 @@ describe('after an append has failed with EIO', requires('Linux'), () => {
     expect(flushes()).toEqual([])
   })
 
-  it('and the cut has failed too, the next successful start copies the file, once', async () => {
+  it('and the cut has failed too, the snapshot at the close removes the record', async () => {
+    const { directory, flushes } = await failAppendAndClose({ canCut: false, canReplace: true })
+    expect((await openTable({ directory })).keys()).toEqual([])
+    expect(flushes()).toEqual([])
+  })
+
+  it('and the cut and the close have failed too, the next successful start copies the file, once', async () => {
     const { directory, flushes, size } = await failAppendAndClose({ canCut: false })
     await expect(openTable({ directory, unlockKey: newKey('A') })).rejects.toThrowCode('NOT_LOCKED')
-    await (await openTable({ directory })).close()
+    const table = await openTable({ directory })
     expect(flushes()).toEqual([`/tokens.state.tmp: ${size()}`])
+    await table.close()
+    flushes()
     await openTable({ directory })
     expect(flushes()).toEqual([])
   })

@@ -17,7 +17,7 @@ for (const url of [silent, down, endless]) {
   else process.once('warning', (warning) => stop.abort(warning))
   await openIdentity({ store: memoryStore(), url, token, signal: stop.signal }).catch((error) => console.log(error.message))
 }
-const worker = await openIdentity({ directory, unlockKey: undefined, url, token })
+const worker = await openIdentity({ directory: directory + '/.next', url, token })
 await worker.renewNow()
 console.log('renewed')
 await worker.close()
@@ -33,5 +33,5 @@ it('a worker that has frozen the built-in prototypes aborts, warns, joins, renew
   const flags = ['--input-type=module', '--eval', WORKER, given]
   const { stdout, stderr } = await promisify(execFile)(process.execPath, flags, { cwd: import.meta.dirname })
   expect(stdout).toMatch(/^stopped\n.*ECONNREFUSED.*\n.*its response has over.*\nrenewed\n$/)
-  expect(stderr).toContain('Warning: unlockKey is undefined')
+  expect(stderr).toMatch(/Warning: .* lies in \.next/)
 })

@@ -24,6 +24,7 @@ import { parseRecord } from './parse-record.ts'
 // - each further line: a JSON list of events in a box under the file key, in base64. The associated data is the first
 //   line, a space, and the number of the record from 0. Record 0 holds the whole state
 // - box: a nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
+// - `close` replaces a file that has several records by one with only record 0
 // - line end: LF. An incomplete last line is an interrupted write, and is ignored
 
 /** For each block, the highest version of the format that this release reads. */
@@ -153,7 +154,7 @@ export async function decodeHeader(
   }
   throw new Refusal(
     'KEY_FILE_WRONG_KEY',
-    `this unlock key does not open ${labelOf(block)}; use the key that was set last`,
+    `this unlock key does not open ${labelOf(block)}; use the key that was set last, or give [next, previous] if this state has missed a change of the key`,
   )
 }
 

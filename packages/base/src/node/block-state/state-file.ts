@@ -1,6 +1,6 @@
 // Keeps the state of a block in one file: a snapshot, and then one line for each group of changes. The state in memory
 // changes only after its write is durable. Nothing is appended behind an end that is unknown: the file is replaced
-// then.
+// then. `close` leaves only a snapshot.
 //
 // A failed write can leave three marks. Replacing the file clears all of them.
 //
@@ -158,6 +158,7 @@ async function commitGroup<State, Event>(file: StateFile<State, Event>, group: G
 }
 
 async function createFile<State, Event>(file: StateFile<State, Event>): Promise<void> {
+  file.block.checkMayCreate()
   const events = await file.rules.create()
   await replaceFile(file, events, file.block.wrapper())
   file.state = await replay(file.rules, file.state, events)
@@ -180,6 +181,19 @@ async function loadFile<State, Event>(file: StateFile<State, Event>, content: Bu
   block.keyChanged()
 }
 
+/**
+ * Leaves a file with one record, so that a copy without its end is refused. With more records, such a copy would look
+ * like a crash in an append, and open as an older state.
+ */
+async function compactAtClose<State, Event>(file: StateFile<State, Event>): Promise<void> {
+  if (file.end?.records === 1) return
+  try {
+    await replaceFile(file, await listSnapshot(file.rules, file.state), file.block.wrapper())
+  } catch {
+    // The disk may be full. The former file has each change, so `close` succeeds.
+  }
+}
+
 /** Opens the file `NAME.state` of a block, or creates it. */
 export async function openStateFile<State, Event>(
   block: Block,
@@ -199,6 +213,7 @@ export async function openStateFile<State, Event>(
     if (content === null) await createFile(file)
     else await loadFile(file, content)
   })
+  block.setLastWrite(async () => await compactAtClose(file))
 
   // Neither write needs another turn, because a file has no other writer to which they could lose a race.
   const commit = async (group: Group<State, Event>): Promise<GroupResult> => {

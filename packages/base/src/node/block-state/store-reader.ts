@@ -11,7 +11,6 @@ import type { KeyWrapper } from '../../ports.ts'
 import { inSlices } from '../block/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
 import type { StoredRecord } from '../stores/store.ts'
-import { emitWarning } from '../warning.ts'
 import type { BlockStore } from './call-store.ts'
 import { replay } from './snapshots.ts'
 import type { BlockState, StateRules } from './state-types.ts'
@@ -95,23 +94,6 @@ function hasLostRecord(knownPosition: Position, records: readonly StoredRecord[]
   return firstRecord.index === knownPosition.index && tagOf(firstRecord) !== knownPosition.tag
 }
 
-/**
- * Warns if a record has another unlock key than the one before it. To change that key, the application gives a pair:
- * first the new key, and second the former one. Both are accepted, so a thief of the former key could forge a snapshot.
- *
- * The reader cannot refuse such a record, because it may be honest. While the application's processes restart one by
- * one, some still write with the former key, and others with the new one.
- */
-function warnIfKeyChanged({ name, formerWrapper }: Block, before: Position, after: Position): void {
-  const hasKeyPair = formerWrapper() !== null
-  if (!hasKeyPair || after.header.wrapper === before.header.wrapper) return
-  const placeInPair = after.header.wrapper === formerWrapper() ? 'second' : 'first'
-  emitWarning(
-    `the state "${name}" in the store has changed to the ${placeInPair} unlock key of the pair; unless one of your processes did that, it is forged`,
-    { code: 'LEASTWISE_UNLOCK_KEY_CHANGED' },
-  )
-}
-
 function setLastRecord<State, Event>(reader: ReaderContext<State, Event>, stored: SealedRecord, state: State): void {
   const { position, claimMs, record } = stored
   reader.state = state
@@ -134,7 +116,6 @@ async function applyRecord<State, Event>(
   // A state keeps its id. Another id means that the store now holds another state under this name.
   const isOtherState = knownStateId !== undefined && openedRecord.position.id !== knownStateId
   if (isOtherState) throw markRolledBack(reader)
-  if (positionBefore !== null) warnIfKeyChanged(block, positionBefore, openedRecord.position)
 
   const stateBefore = isSnapshot(openedRecord) ? rules.initial : reader.state
   const stateAfter = await replay(rules, stateBefore, openedRecord.events)

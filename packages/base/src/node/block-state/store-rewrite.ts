@@ -3,6 +3,8 @@
 // Each attempt takes a turn of its own, so that the other calls of this process pass in between.
 
 import type { KeyWrapper } from '../../ports.ts'
+import { bindContext } from '../bind-context.ts'
+import { keyChangeEvent } from '../block/block-events.ts'
 import { createRewriteQueue, type Group, type GroupResult, type QueueOptions } from './group-commit.ts'
 import { warnOfSnapshot } from './snapshots.ts'
 import type { BlockState } from './state-types.ts'
@@ -61,6 +63,29 @@ async function attemptRewrite<State, Event>(
   return await writer.fence()
 }
 
+/**
+ * Emits `autolock/rotate` when another process has locked the state with the other key of the pair. Each server follows
+ * such a change, because it is a step of a rolling deployment.
+ *
+ * @param ownNewWrapper - Returns the key that this process is setting. The caller of `rewrap` reports that change.
+ */
+function reportOtherKeyChanges<State, Event>(
+  { block, reader }: StoreSession<State, Event>,
+  ownNewWrapper: () => KeyWrapper | null,
+): void {
+  if (block.emit === undefined) return
+  // The event belongs to no caller, and any caller's read may find the record.
+  const emit = bindContext(block.emit)
+  let knownWrapper: KeyWrapper | null = null
+  reader.listen(() => {
+    const wrapper = reader.last()?.position.header.wrapper ?? null
+    const hasChanged = knownWrapper !== null && wrapper !== knownWrapper
+    knownWrapper = wrapper
+    const hasKeyPair = block.formerWrapper() !== null
+    if (hasChanged && hasKeyPair && wrapper !== ownNewWrapper()) emit(keyChangeEvent(block.name))
+  })
+}
+
 /** Returns the two methods that replace all records by a snapshot. `rewrap` also changes the unlock key. */
 export function createRewrites<State, Event>(
   session: StoreSession<State, Event>,
@@ -69,6 +94,7 @@ export function createRewrites<State, Event>(
   const { block, reader, snapshotDamage } = session
   /** The new unlock key while `rewrap` runs. Otherwise it is null, and a snapshot keeps the present key. */
   let newWrapper: KeyWrapper | null = null
+  reportOtherKeyChanges(session, () => newWrapper)
 
   const write = async (group: Group<State, Event>): Promise<GroupResult> => {
     const result = await attemptRewrite(session, group, newWrapper)

@@ -80,3 +80,10 @@ export type BlockEvent = EventFacts & { readonly at: number }
 
 /** Passes an event to the application's listener, without its undefined fields. It never throws. */
 export type Emit = (facts: EventFacts) => void
+
+/** The event for a block whose state has got another unlock key. */
+export const keyChangeEvent = (name: string): EventFacts => ({
+  event: 'changed',
+  operation: 'autolock/rotate',
+  targets: [{ kind: 'block', name }],
+})

@@ -24,16 +24,20 @@ import { prepareDataDirectory, translateFileSystemError } from '../directory/dat
 import { holdDirectory, type StateFileStatus } from '../directory/hold-directory.ts'
 import { retryUntilDirectoryFree } from '../directory/wait-for-directory.ts'
 import type { Store } from '../stores/store.ts'
+import { unsetUnlockKeyError } from '../unlock-key.ts'
 import { emitWarning } from '../warning.ts'
 import { createBlockWrapper } from './aes-box.ts'
-import type { BlockEvent, Emit } from './block-events.ts'
+import { type BlockEvent, type Emit, keyChangeEvent } from './block-events.ts'
 import { createEmit } from './emit-events.ts'
 
 /** The options that `openCa`, `openJoinTokens` and `openIdentity` share. */
 export interface BlockOptions {
   /** The directory for the state. It is created if it is missing. */
   readonly directory: string
-  /** The key encryption key (KEK). The state is encrypted from its first write, and does not open without it. */
+  /**
+   * The key encryption key (KEK). The state is encrypted from its first write, and does not open without it. If the
+   * option is present and `undefined`, as from an unset variable, no new state is created.
+   */
   readonly unlockKey?: string | Uint8Array
   /** How long to wait while another process has the directory open. The default is 0. */
   readonly waitForDirectoryMs?: number
@@ -137,7 +141,7 @@ export interface Block {
    * another process may lock the state with that key.
    */
   readonly formerWrapper: () => KeyWrapper | null
-  /** Reports that the state has got another unlock key. */
+  /** Reports that this process has given the state another unlock key. */
   readonly keyChanged: () => void
   readonly isOpen: () => boolean
   /** Aborts when the block begins to close. */
@@ -149,6 +153,8 @@ export interface Block {
    * locked and an unlock key was given.
    */
   readonly checkLocked: (isFileLocked: boolean) => void
+  /** Call it before a state is created. It throws a `TypeError` if `unlockKey` is present and `undefined`. */
+  readonly checkMayCreate: () => void
   /** Throws `ALREADY_CLOSED` after `close` was called. */
   readonly checkOpen: () => void
   /** Runs a write after all earlier writes have ended. Errors of the file system are converted to coded errors. */
@@ -157,6 +163,8 @@ export interface Block {
   readonly holdOpen: (work: Promise<unknown>) => void
   /** Resolves when all such work has ended. */
   readonly settled: () => Promise<void>
+  /** Sets the write that `close` makes in the last turn, before it releases the directory. It must not reject. */
+  readonly setLastWrite: (write: () => Promise<void>) => void
   /**
    * Returns the methods `lock` and `close` for the public object.
    *
@@ -199,7 +207,7 @@ async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, 
     }
   }
   const directory = resolve(resolveDataDirectory(options.directory))
-  const removeIfNew = prepareDataDirectory(directory, 'block', Refusal)
+  const removeIfNew = prepareDataDirectory(directory, name === 'identity' ? name : 'block', Refusal, options.directory)
   const held = await retryUntilDirectoryFree(
     { waitForDirectoryMs },
     async () => await holdDirectory(directory, name, Refusal),
@@ -222,7 +230,7 @@ function trackWork(): Pick<Block, 'holdOpen' | 'settled'> {
 }
 
 function reportKeyChange({ name, emit, store }: Pick<Block, 'emit' | 'name' | 'store'>): void {
-  emit?.({ event: 'changed', operation: 'autolock/rotate', targets: [{ kind: 'block', name }] })
+  emit?.(keyChangeEvent(name))
   if (store !== null && store.trim === undefined)
     emitWarning(
       `the store has no method trim, so the older records of "${name}" still open without the new unlock key; add trim`,
@@ -266,11 +274,11 @@ function unlockWrappersFor(
 }
 
 /** The queue of a block's writes, and the two stages in which the block closes. */
-interface Lifetime extends Pick<Block, 'checkOpen' | 'holdOpen' | 'inTurn' | 'settled'> {
+interface Lifetime extends Pick<Block, 'checkOpen' | 'holdOpen' | 'inTurn' | 'setLastWrite' | 'settled'> {
   /** The first stage: once it has aborted, new calls are refused. */
   readonly ending: AbortController
   /** The second stage: waits for the work that has begun, and releases the directory. */
-  readonly release: () => Promise<void>
+  readonly release: (after: 'close' | 'failed-opening') => Promise<void>
 }
 
 function createLifetime(
@@ -283,6 +291,7 @@ function createLifetime(
   const { holdOpen, settled } = trackWork()
   const ending = new AbortController()
   let isReleased = false
+  let lastWrite: (() => Promise<void>) | null = null
   const closed = (): Error => new Refusal('ALREADY_CLOSED', `${directory} was closed; open it again`)
   const checkOpen = (): void => {
     if (ending.signal.aborted) throw closed()
@@ -294,15 +303,19 @@ function createLifetime(
     }).catch((error: unknown) => {
       throw translateFileSystemError(error, join(directory, name), Refusal)
     })
-  const release = async (): Promise<void> => {
+  const release: Lifetime['release'] = async (after) => {
     // Work of several turns ends first, because each turn after the release is refused.
     await settled()
-    await queue(() => {
+    await queue(async () => {
+      if (after === 'close') await lastWrite?.()
       isReleased = true
       held.release()
     })
   }
-  return { ending, checkOpen, inTurn, holdOpen, settled, release }
+  const setLastWrite: Block['setLastWrite'] = (write) => {
+    lastWrite = write
+  }
+  return { ending, checkOpen, inTurn, holdOpen, settled, setLastWrite, release }
 }
 
 /** Returns the member `methods` of a block, which builds its public `lock` and `close`. */
@@ -317,7 +330,7 @@ function createMethods(
     let closing: Promise<void> | null = null
     const close = async (): Promise<void> => {
       ending.abort()
-      await (closing ??= Promise.resolve(stop?.()).finally(release))
+      await (closing ??= Promise.resolve(stop?.()).finally(async () => await release('close')))
     }
     const lock: BlockMethods['lock'] = async (given) => {
       checkOpen()
@@ -348,13 +361,15 @@ export async function openBlock<Opened>(
   const { unlockKey, onEvent, store = null, clock = systemClock } = options
   if (store === null) checkArgument(CALLS[name], 'directory', options.directory, DIRECTORY)
   else if (options.directory !== undefined) throw new TypeError(`${CALLS[name]}: give directory or store, and not both`)
-  if (unlockKey === undefined && 'unlockKey' in options)
-    emitWarning(`unlockKey is undefined, so a new state in ${options.directory ?? 'the store'} is not locked`)
+  const isKeyUnset = unlockKey === undefined && 'unlockKey' in options
+  const checkMayCreate = (): void => {
+    if (isKeyUnset) throw unsetUnlockKeyError(CALLS[name])
+  }
   const wrappers = unlockWrappersFor(unlockKey, name, Refusal)
   const { directory, removeIfNew, ...held } = await holdStorage(name, options, Refusal)
 
   const lifetime = createLifetime(name, directory, held, Refusal)
-  const { ending, checkOpen, inTurn, holdOpen, settled, release } = lifetime
+  const { ending, checkOpen, inTurn, holdOpen, settled, setLastWrite, release } = lifetime
   const emit = onEvent && createEmit(onEvent, clock, ending.signal)
   const keyChanged = (): void => reportKeyChange({ name, emit, store })
   const methods = createMethods({ name, store, Refusal, keyChanged }, lifetime, wrappers)
@@ -376,10 +391,12 @@ export async function openBlock<Opened>(
       closing: ending.signal,
       keyChanged,
       checkLocked,
+      checkMayCreate,
       checkOpen,
       inTurn,
       holdOpen,
       settled,
+      setLastWrite,
       methods,
     })
     // In a directory, the state is now locked with the first key of a pair, and no other process can change that. So
@@ -388,7 +405,7 @@ export async function openBlock<Opened>(
     return opened
   } catch (error) {
     ending.abort()
-    await release()
+    await release('failed-opening')
     removeIfNew()
     throw withCallerStack(error, Refusal)
   }

@@ -200,7 +200,7 @@ async function decrypt(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFil
     )
   throw new IdentityError(
     'KEY_FILE_WRONG_KEY',
-    'this unlock key does not open the key file; use the one that was set last',
+    'this unlock key does not open the key file; use the one that was set last, or give openIdentity [next, previous] if it has missed a change of the key',
   )
 }
 

@@ -90,6 +90,7 @@ export async function openInDirectory(block: Block): Promise<IdentityFile> {
   // The block has checked the directory already. It may be a volume that its group can write.
   const keyFile = await openKeyFile(block.pathOf('key'), { files, allowGroupWrite: true })
   const existingFile = await keyFile.inspect()
+  if (existingFile === null) block.checkMayCreate()
   // An encrypted file needs an unlock key, and a file that is not encrypted must be opened without one.
   if (existingFile !== null) block.checkLocked(existingFile.locked)
   let record = await loadWithEitherKey(block, keyFile)
