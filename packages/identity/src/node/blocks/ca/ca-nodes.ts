@@ -20,6 +20,7 @@ import { isEvicted, listNodes, nodeOf } from '../../../membership/membership-sta
 import { MAX_LIVE_CERTIFICATES, type NodeRecord } from '../../../membership/node-record.ts'
 import { parseCertificateChain } from '../../../verifying/chain.ts'
 import { certifiedZone } from '../certified-zone.ts'
+import { bridgesFor, lacksBridge } from './bridges.ts'
 import { type CaEvent, type CaState, type CaTimes, originOf } from './ca-events.ts'
 import { delaysRotation, hasCurrentIssuer } from './ca-rotation.ts'
 import type { CaNode } from './ca-types.ts'
@@ -33,6 +34,8 @@ export interface WantedCertificate {
   readonly zone: Zone | undefined
   /** Identifies the key and the lifetime of the request. */
   readonly summary: string
+  /** Whether the node asks without a valid certificate. */
+  readonly isReturning: boolean
   /** Throws if this state does not admit the request. Returns true if it may only get the last certificate again. */
   readonly check?: ((state: CaState, times: CaTimes) => boolean | undefined) | undefined
 }
@@ -114,6 +117,9 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
   if (mustRepeat === true) return { ...roleAndZone, repeated: node.certificate }
   // No limit on renewals may keep a node from following a root rotation.
   if (!hasCurrentIssuer(state, node)) return { ...roleAndZone, repeated: null }
+  // A chain that was issued without a bridge is of no use to a worker that needs one.
+  const bridges = bridgesFor(state, { role: node.role, node, isReturning: wanted.isReturning }, times)
+  if (lacksBridge(node, bridges)) return { ...roleAndZone, repeated: null }
   if (isRetry(state, node, summary, times)) return { ...roleAndZone, repeated: node.certificate }
   if (renewsTooOften({ certificates: begunCertificatesOf(node, now) }, now))
     throw new IdentityError(

@@ -8,7 +8,6 @@ import type { ListWatch } from '@leastwise/base/node'
 import { createCrl } from '../../../crl/crl.ts'
 import { IdentityError } from '../../../errors.ts'
 import { evictionsIn } from '../../../eviction/eviction-book.ts'
-import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/list-codec.ts'
 import { signList } from '../../../eviction/signed-list.ts'
 import { SKEW_TOLERANCE_MS } from '../../../renewal/skew.ts'
 import { trustBundleOf } from '../../../rotation/bundles.ts'
@@ -16,9 +15,10 @@ import { authorityOf, type CaState } from './ca-events.ts'
 import type { Issuers } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 import { targetOf } from './ca-rotation.ts'
+import { type CatchUpList, createCatchUpLists } from './catch-up-lists.ts'
 import { keepLists, MAX_REUSED } from './kept-lists.ts'
 import { createListHistory, isSignedSince, type Listed, type ListStep, markOf } from './list-history.ts'
-import { createListSigners } from './list-signer.ts'
+import { createListSigners, listHeadOf } from './list-signer.ts'
 
 /** An unchanged list is reused for this long, so that many machines can ask for it often. */
 const REUSE_MS = 60_000
@@ -37,6 +37,7 @@ export interface CaPublisher {
   readonly since: NonNullable<ListWatch['since']>
   /** Whether the list of a mark is as recent as the one that `since` would give. */
   readonly isFresh: NonNullable<ListWatch['isFresh']>
+  readonly catchUpList: CatchUpList
   readonly crl: (lifetimeMs: number) => Promise<string>
 }
 
@@ -83,7 +84,6 @@ function createCrlSigning(log: CaLog, issuers: Issuers): CaPublisher['crl'] {
 const isReusable = (lists: SignedLists, now: number): boolean => Math.abs(now - lists.at) < REUSE_MS
 
 export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
-  const { clusterId } = authorityOf(log.state())
   const signers = createListSigners(log, issuers)
   const history = createListHistory(listedIn(log.state()))
   const currentStep = (): ListStep => history.record(listedIn(log.state()))
@@ -92,10 +92,8 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
   /** With a base, the list has only the entries that were added after that earlier list. */
   const signCurrentList = async (now: number, base?: ListStep): Promise<string> => {
     const state = log.state()
-    const issuedAt = Math.floor(now / 1000) * 1000
-    const validUntil = issuedAt + EVICTION_LIST_LIFETIME_MS
     // In the signed format, the base 0 marks a whole list.
-    const head = { clusterId, sequence: state.listNumber, base: base?.number ?? 0, issuedAt, validUntil }
+    const head = listHeadOf(state, now, base?.number ?? 0)
     // The entries hold the evictions, and also the roots if the base lacks them.
     const entries = history.entries(base)
     const signer = await signers.signerFor(state, now)
@@ -135,6 +133,7 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
       const { list } = await (signers.isRemote() ? keptLists.signWhole() : listSince(''))
       return list
     },
+    catchUpList: createCatchUpLists(log, signers),
     crl: createCrlSigning(log, issuers),
   }
 }

@@ -90,11 +90,8 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
     }
     // The application may have granted this node less than the default.
     const lifetimeMs = Math.min(options.lifetimeMs, lastRequestOf(provenNode).lifetimeMs)
-    return await sign(
-      csr,
-      { nodeId, role: 'worker', lifetimeMs, ...certifiedZone(provenCertificate) },
-      checkStillAllowed,
-    )
+    const grant = { nodeId, role: 'worker', lifetimeMs, ...certifiedZone(provenCertificate) } as const
+    return await sign(csr, grant, { check: checkStillAllowed, isReturning: true })
   }
 
   return async (givenCsr, peerOf) => {

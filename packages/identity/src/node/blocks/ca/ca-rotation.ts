@@ -4,7 +4,8 @@
 // A rotation is exposed if the old root's key has leaked, so that its thief can forge certificates.
 //
 // The target is the new root. The old root cross-signs it, so that machines with only the old root accept the new
-// certificates. Each chain that is issued during the rotation ends with that cross-signed copy.
+// certificates. Each chain that is issued during the rotation has that cross-signed copy. `bridges.ts` says who gets
+// it afterwards.
 
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { valuesOf } from '../../../collections/sharded-map.ts'
@@ -12,9 +13,11 @@ import { IdentityError } from '../../../errors.ts'
 import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/list-codec.ts'
 import { nodeOf } from '../../../membership/membership-state.ts'
 import type { NodeRecord } from '../../../membership/node-record.ts'
+import { MAX_RECOVERY_GRACE_MS } from '../../../recovery/recoveries.ts'
 import { DEFAULT_ROTATION_POLICY } from '../../../rotation/policy.ts'
 import { hasCome, progressOf } from '../../../rotation/progress.ts'
 import type { RotationTarget } from '../../../rotation/rotation-state.ts'
+import { BRIDGE_MS } from './bridges.ts'
 import { authorityOf, type CaEvent, type CaState, type CaTimes, type StoredRoot } from './ca-events.ts'
 import { decideRotation, finishAndClose, observeNode, rootWithoutKey } from './stand-ins.ts'
 
@@ -65,25 +68,38 @@ export function decideConfirmation(state: CaState, nodeId: string, now: number):
 }
 
 /**
- * Whether the node's last certificate is from the root that issues now. During a rotation, such a chain ends with the
+ * Whether the node's last certificate is from the root that issues now. During a rotation, such a chain has the
  * cross-signed root. Without a rotation, each stored chain passes.
  */
 export const hasCurrentIssuer = (state: CaState, { certificate }: NodeRecord): boolean =>
-  certificate?.endsWith(targetOf(state)?.crossSigned ?? '') === true
+  certificate?.includes(targetOf(state)?.crossSigned ?? '') === true
 
-/** Whether a rotation waits for this node. It does not wait for a node whose certificates have expired. */
-export function delaysRotation(state: CaState, node: NodeRecord, { trustedTime }: CaTimes): boolean {
+function lacksConfirmation(state: CaState, { nodeId }: NodeRecord): boolean {
   const { rotation } = authorityOf(state)
-  if (!rotation?.target || (node.latestNotAfter ?? 0) < trustedTime) return false
-  const hasConfirmed = hasCome(rotation, rotation.target.rootId, progressOf(rotation, node.nodeId))
-  return !hasConfirmed
+  if (!rotation?.target) return false
+  return !hasCome(rotation, rotation.target.rootId, progressOf(rotation, nodeId))
 }
 
-const eventsOfEnd = (state: CaState, at: number): readonly CaEvent[] => [
+/** Whether a rotation waits for this node. It does not wait for a node whose certificates have expired. */
+export const delaysRotation = (state: CaState, node: NodeRecord, { trustedTime }: CaTimes): boolean =>
+  (node.latestNotAfter ?? 0) >= trustedTime && lacksConfirmation(state, node)
+
+/** Whether a worker that may still renew has not confirmed the new root. */
+function leavesWorkerBehind(state: CaState, at: number): boolean {
+  for (const node of valuesOf(state.members.nodes)) {
+    const mayRenew = (node.latestNotAfter ?? 0) + MAX_RECOVERY_GRACE_MS >= at
+    if (node.role === 'worker' && mayRenew && lacksConfirmation(state, node)) return true
+  }
+  return false
+}
+
+function eventsOfEnd(state: CaState, at: number): readonly CaEvent[] {
   // An identity that has not heard of the end accepts the old root until its list is stale.
-  ...(isExposed(state) ? [{ type: 'counters-raised', exposedUntil: at + EVICTION_LIST_LIFETIME_MS } as const] : []),
-  ...finishAndClose(at),
-]
+  if (isExposed(state))
+    return [{ type: 'counters-raised', exposedUntil: at + EVICTION_LIST_LIFETIME_MS }, ...finishAndClose(at, 0)]
+  const bridgeUntil = leavesWorkerBehind(state, at) ? at + BRIDGE_MS : 0
+  return finishAndClose(at, bridgeUntil)
+}
 
 /** The node that has last delayed each rotation. It is checked first, so that a waiting rotation costs no search. */
 const stragglers = new WeakMap<RotationTarget, string>()

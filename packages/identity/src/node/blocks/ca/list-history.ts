@@ -105,6 +105,12 @@ function withoutOldSteps(steps: readonly ListStep[]): ListStep[] {
 const allEntriesOf = (book: EvictionBook): readonly Uint8Array[] =>
   [...packedIn(book)].flatMap((packed) => [...entriesOf(packed)].filter(isListed))
 
+/** Returns the encoded entries of a whole list. */
+export const wholeListOf = ({ book, roots }: Omit<Listed, 'number'>): readonly Uint8Array[] => [
+  ...allEntriesOf(book),
+  ...encodeListRoots(roots).map(encodeEviction),
+]
+
 /** @param first - The list at the start. The machines still have it if the process was only restarted. */
 export function createListHistory(first: Listed): ListHistory {
   let { book } = first
@@ -136,11 +142,11 @@ export function createListHistory(first: Listed): ListHistory {
       return steps.findLast(({ hash, number }) => hash.startsWith(wantedHash) && number > 0)
     },
     entries: (base) => {
-      const evictions = base === undefined ? allEntriesOf(book) : entriesAfter(base)
+      if (base === undefined) return wholeListOf({ book, roots: currentStep.roots })
       // The roots travel as entries too. A machine whose base has the same roots needs none.
       const changedRoots =
-        base?.roots === currentStep.roots ? [] : encodeListRoots(currentStep.roots).map(encodeEviction)
-      return [...evictions, ...changedRoots]
+        base.roots === currentStep.roots ? [] : encodeListRoots(currentStep.roots).map(encodeEviction)
+      return [...entriesAfter(base), ...changedRoots]
     },
   }
 }

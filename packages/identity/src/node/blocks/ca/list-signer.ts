@@ -3,12 +3,15 @@
 // The list key is stored, so that evictions still reach the machines while the external CA is down.
 
 import { waitAtMost } from '@leastwise/base/node'
+import { EVICTION_LIST_LIFETIME_MS, type ListHead } from '../../../eviction/list-codec.ts'
 import type { ListSigner } from '../../../eviction/signed-list.ts'
 import { createCsr } from '../../../request/csr.ts'
+import type { RootBridge } from '../../../rotation/rotation-state.ts'
 import { parseCertificateChain } from '../../../verifying/chain.ts'
 import { createNodeKey, exportPrivateKey, openSigner } from '../../keys/signer.ts'
 import { leafOf } from '../credentials.ts'
 import { listSignerId } from '../list-roots.ts'
+import { withBridges } from './bridges.ts'
 import { authorityOf, type CaState, type ListKey } from './ca-events.ts'
 import type { Issuer, Issuers } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
@@ -16,10 +19,19 @@ import type { CaLog } from './ca-log.ts'
 /** While the stored list key is valid, an eviction waits only this long for a new one from the external CA. */
 const LIST_KEY_WAIT_MS = 2000
 
-interface ListSigners {
+export interface ListSigners {
   readonly signerFor: (state: CaState, now: number) => Promise<ListSigner>
+  /** Returns a signer whose chain also leads to the former roots of these bridges. */
+  readonly bridgedSignerFor: (state: CaState, bridges: readonly RootBridge[], now: number) => Promise<ListSigner>
   /** Whether each signature may be a call of another service, such as a KMS. */
   readonly isRemote: () => boolean
+}
+
+/** @param base - The number of the list that this one continues, or 0. */
+export function listHeadOf(state: CaState, now: number, base: number): ListHead {
+  const { clusterId } = authorityOf(state)
+  const issuedAt = Math.floor(now / 1000) * 1000
+  return { clusterId, sequence: state.listNumber, base, issuedAt, validUntil: issuedAt + EVICTION_LIST_LIFETIME_MS }
 }
 
 /** Returns the stored key during the first half of its lifetime, and otherwise a new one, if that comes in time. */
@@ -44,12 +56,19 @@ async function chooseListKey(storedKey: ListKey | null, renew: () => Promise<Lis
   return newestKey
 }
 
+const openListKey = (privateKey: string, chain: string): ListSigner => ({
+  signer: openSigner(Buffer.from(privateKey, 'base64')),
+  chain: parseCertificateChain(chain),
+})
+
 export function createListSigners(log: CaLog, issuers: Issuers): ListSigners {
   const { clusterId } = authorityOf(log.state())
   // The last root that has turned out to be at an external CA. Its lists are signed here, with the list key.
   let rootWithListKey = ''
+  // This key is not stored, because the state of a CA whose root is in a KMS must hold no key that signs lists.
+  let bridgedKey: ListKey | null = null
 
-  const renewListKey = async (issuer: Issuer, root: string): Promise<ListKey> => {
+  const createListKey = async (issuer: Issuer, root: string): Promise<ListKey> => {
     const key = createNodeKey()
     const grant = {
       nodeId: listSignerId(clusterId),
@@ -58,7 +77,10 @@ export function createListSigners(log: CaLog, issuers: Issuers): ListSigners {
       lifetimeMs: issuers.lifetimeMs,
     } as const
     const { chain } = await issuer.issue(await createCsr(key), grant, log.times().now)
-    const listKey = { root, chain, privateKey: Buffer.from(exportPrivateKey(key)).toString('base64') }
+    return { root, chain, privateKey: Buffer.from(exportPrivateKey(key)).toString('base64') }
+  }
+  const renewListKey = async (issuer: Issuer, root: string): Promise<ListKey> => {
+    const listKey = await createListKey(issuer, root)
     await log.commit(() => [{ type: 'list-key-stored', ...listKey }])
     return listKey
   }
@@ -71,7 +93,14 @@ export function createListSigners(log: CaLog, issuers: Issuers): ListSigners {
       rootWithListKey = root
       const storedKey = state.listKey?.root === root ? state.listKey : null
       const { privateKey, chain } = await chooseListKey(storedKey, async () => await renewListKey(issuer, root), now)
-      return { signer: openSigner(Buffer.from(privateKey, 'base64')), chain: parseCertificateChain(chain) }
+      return openListKey(privateKey, chain)
+    },
+    bridgedSignerFor: async (state, bridges, now) => {
+      const { certificate: root } = authorityOf(state).roots[0]
+      const issuer = await issuers.forRoot(state, root)
+      const keptKey = bridgedKey?.root === root ? bridgedKey : null
+      bridgedKey = await chooseListKey(keptKey, async () => await createListKey(issuer, root), now)
+      return openListKey(bridgedKey.privateKey, withBridges(bridgedKey.chain, bridges))
     },
     isRemote: () => {
       const [root] = log.state().roots

@@ -138,14 +138,15 @@ export function createRenewPeer(sign: Sign, emit: Emit | undefined): RenewPeer {
   }
   return async (csr, peer) => {
     let findings = NOTHING_FOUND
+    // `sign` runs this check several times. The last run sees the newest state, also that of other processes.
+    const check = (state: CaState, times: CaTimes): boolean => {
+      findings = compareWithRecord(state, peer, csr, times)
+      if (distrustsOldRoot(state, times)) checkProven(state, peer.nodeId, findings, times)
+      const getsLastCertificate = findings.verdict === 'confirmation'
+      return getsLastCertificate
+    }
     try {
-      // `sign` runs this check several times. The last run sees the newest state, also that of other processes.
-      const chain = await sign(csr, peer, (state, times) => {
-        findings = compareWithRecord(state, peer, csr, times)
-        if (distrustsOldRoot(state, times)) checkProven(state, peer.nodeId, findings, times)
-        const getsLastCertificate = findings.verdict === 'confirmation'
-        return getsLastCertificate
-      })
+      const chain = await sign(csr, peer, { check, isReturning: false })
       if (findings.verdict === 'unrecorded') emit?.({ event: 'certificate-unrecorded', nodeId: peer.nodeId })
       return chain
     } finally {

@@ -75,10 +75,13 @@ export const withFirstRoot = (authority: AuthorityState, clusterId: ClusterId, c
 
 /**
  * Decides a step of a rotation. The decider wants a root to last for a whole lifetime of certificates. `openCa`
- * shortens a certificate to the end of its root instead, so it passes the lifetime 1.
+ * shortens a certificate to the end of its root instead, so it passes the lifetime 1. The decider also refuses a
+ * rotation while the bridges would not fit into a chain. `openCa` leaves those out instead, so it passes them as ended.
  */
-export const decideRotation = (authority: FoundedAuthority, command: RotationCommand): readonly RotationEvent[] =>
-  clusterAuthority.decide({ ...authority, lifetimeMs: 1 }, command) as readonly RotationEvent[]
+export function decideRotation(authority: FoundedAuthority, command: RotationCommand): readonly RotationEvent[] {
+  const bridges = authority.bridges.map((bridge) => ({ ...bridge, until: 0 }))
+  return clusterAuthority.decide({ ...authority, lifetimeMs: 1, bridges }, command) as readonly RotationEvent[]
+}
 
 /** Says that a node uses a root. `notAfter` is 0, because only a manager needs it, to extend its cross-signed root. */
 export const observeNode = (nodeId: string, rootId: string, now: number): RotationCommand => ({
@@ -87,11 +90,8 @@ export const observeNode = (nodeId: string, rootId: string, now: number): Rotati
   now,
 })
 
-/**
- * Ends a rotation in one step. Each node trusts the new root by then, so none needs the cross-signed root. Nor does
- * `openCa` wait for the tokens of the old root.
- */
-export const finishAndClose = (at: number): readonly RotationEvent[] => [
-  { type: 'rotation-finished', at, bridgeUntil: 0, tokensUntil: 0 },
+/** Ends a rotation in one step, because `openCa` does not wait for the tokens of the old root. */
+export const finishAndClose = (at: number, bridgeUntil: number): readonly RotationEvent[] => [
+  { type: 'rotation-finished', at, bridgeUntil, tokensUntil: 0 },
   { type: 'rotation-closed', at },
 ]

@@ -1,14 +1,16 @@
 // The part of a machine in a root rotation. It learns of the new root from a signed eviction list, trusts it, and
 // confirms it after its renewal. The CA waits for that confirmation before it drops the old root.
 
-import { emitWarning, systemClock } from '@leastwise/base/node'
-import { parseCertificate } from '../../../certificate/certificate.ts'
+import { equalBytes } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
+import { type Certificate, parseCertificate } from '../../../certificate/certificate.ts'
 import { verifyCrossSigned } from '../../../external/verify-cross-signed.ts'
 import type { Clock } from '../../../ports.ts'
 import { sleepOrWake } from '../../../renewal/sleep-or-wake.ts'
 import type { Trigger } from '../../../renewal/trigger.ts'
 import { rootIdOf } from '../../../rotation/root-id.ts'
-import { parseCertificateChain } from '../../../verifying/chain.ts'
+import { formatCertificateChain, parseCertificateChain } from '../../../verifying/chain.ts'
+import { findPaths, firstSignedSync } from '../../../verifying/path.ts'
 import { parseTrustBundle } from '../../../verifying/trust-bundle.ts'
 import { verifyPeerSync } from '../../../verifying/verify.ts'
 import { openSigner, systemVerifier } from '../../keys/signer.ts'
@@ -39,46 +41,78 @@ export function leadsTo({ certificateChain, clusterId, notAfter }: Credentials, 
   }
 }
 
-/**
- * Warns if a machine has joined with a trust bundle that has more roots after the CA's own. The machine may trust those
- * later roots for ever.
- *
- * The order in a bundle matters. A root after the CA's own may be the new root of a rotation, so `rootsInList` keeps
- * it. But it may also be an old root that was put last by mistake. The machine cannot tell the two cases apart, because
- * a list names no former roots, and a new root is backdated.
- */
-export function warnOfLaterRoots(joined: Credentials): void {
-  const laterRoots = rootsOf(joined.trustBundle).slice(1).join('')
-  // If the certificate leads to a later root, the CA already signs with that root, and no warning is needed.
-  if (laterRoots !== '' && !leadsTo(joined, laterRoots))
-    emitWarning(
-      "trustBundle has another root after the CA's own, and this machine keeps trusting it as the next root; if it is an old root, put it first or leave it out, and let the machine join again",
-    )
+/** Returns the verified issuers from the certificate to this root, or none. The time is chosen as for `leadsTo`. */
+function issuersUpTo({ certificateChain, notAfter }: Credentials, root: Certificate): readonly Certificate[] {
+  const now = Math.min(notAfter, root.notAfter)
+  try {
+    const paths = findPaths(parseCertificateChain(certificateChain), [root], now)
+    return firstSignedSync(paths, systemVerifier)?.map(({ issuer }) => issuer) ?? []
+  } catch {
+    return []
+  }
+}
+
+/** Returns those of the roots that are nearest to the certificate. An older root is reached only by cross-signing. */
+function ownRootsAmong(roots: readonly Certificate[], credentials: Credentials): readonly Certificate[] {
+  const distances = roots.map((root) => issuersUpTo(credentials, root).length)
+  const shortestDistance = Math.min(...distances.filter((distance) => distance > 0))
+  return roots.filter((_root, index) => distances[index] === shortestDistance)
 }
 
 /**
- * Returns the roots to trust after a verified list. A new root counts only if a trusted root has cross-signed it. The
- * root of the machine's own certificate is never dropped.
+ * Whether the machine's own chain leads to a trusted root through a cross-signed copy of this root. That is how a
+ * worker that has missed a whole rotation learns of the new root.
+ */
+export function isVouchedByOwnChain(root: Certificate, credentials: Credentials): boolean {
+  const { roots } = parseTrustBundle(credentials.trustBundle)
+  const intermediates = roots.flatMap((trustedRoot) => issuersUpTo(credentials, trustedRoot).slice(0, -1))
+  // An intermediate with name constraints would shed them as a root.
+  return intermediates.some(
+    ({ publicKey, subject, nameConstraints }) =>
+      equalBytes(publicKey, root.publicKey) && equalBytes(subject.der, root.subject.der) && nameConstraints === null,
+  )
+}
+
+/**
+ * Returns the roots to trust after a verified list. A new root counts only if a trusted root has cross-signed it. A
+ * root that the list does not name is dropped, unless the machine's own certificate is from it.
  *
  * @param listedPem - The roots in the list: the current one, and in a rotation the new one and its cross-signed copy.
  */
 export async function rootsInList(listedPem: string, credentials: Credentials, now: number): Promise<Roots> {
   const unchangedRoots = { trustBundle: credentials.trustBundle, nextRoot: null }
-  // The list has no roots, or only those with which the bundle begins. A list from before a rotation looks like that.
-  // It must not take the new root away, because the machine may have confirmed that root.
-  if (credentials.trustBundle.startsWith(listedPem)) return unchangedRoots
-  const [root, newRoot, crossSigned] = parseCertificateChain(listedPem)
-  const trustBundle = (root?.pem ?? '') + (newRoot?.pem ?? '')
+  // The list of a CA that has never rotated has no roots.
+  const [root, newRoot, crossSigned] = listedPem === '' ? [] : parseCertificateChain(listedPem)
+  if (root === undefined) return unchangedRoots
+  const trustBundle = root.pem + (newRoot?.pem ?? '')
   const listedRoots = { trustBundle, nextRoot: newRoot?.pem ?? null }
   // The machine already trusts exactly these roots, so they need no check. The list only says which one is the next.
   if (trustBundle === credentials.trustBundle) return listedRoots
-  // The listed current root must already be trusted, and the machine's certificate must stay valid.
-  if (root === undefined || !rootsOf(credentials.trustBundle).includes(root.pem) || !leadsTo(credentials, trustBundle))
-    return unchangedRoots
+  if (!credentials.trustBundle.includes(root.pem) && !isVouchedByOwnChain(root, credentials)) return unchangedRoots
+
+  const { roots: trustedRoots } = parseTrustBundle(credentials.trustBundle)
+  const ownRoots = ownRootsAmong([...trustedRoots, ...parseTrustBundle(trustBundle).roots], credentials)
+  const isListed = ({ pem }: Certificate): boolean => trustBundle.includes(pem)
+  if (ownRoots.length === 0) return unchangedRoots
+  // The list may be from before a rotation, and must not take away a root that the machine has confirmed.
+  if (!ownRoots.some(isListed)) {
+    const keptRoots = trustedRoots.filter((trustedRoot) => isListed(trustedRoot) || ownRoots.includes(trustedRoot))
+    return { trustBundle: formatCertificateChain(keptRoots), nextRoot: null }
+  }
   // Without a cross-signed copy, the new root itself is checked. It passes only if the current root has signed it.
   if (newRoot !== undefined)
     await verifyCrossSigned(crossSigned ?? newRoot, { root: newRoot, roots: [root], now, verifier: systemVerifier })
   return listedRoots
+}
+
+/**
+ * Returns the roots of a stored bundle that a rotation has replaced. A dropped root behind a kept one is not among
+ * them, because the application may have given the next root early.
+ */
+export function replacedRoots(storedBundle: string, trustBundle: string): readonly string[] {
+  const storedRoots = rootsOf(storedBundle)
+  const firstKeptIndex = storedRoots.findIndex((pem) => trustBundle.includes(pem))
+  return firstKeptIndex === -1 ? storedRoots : storedRoots.slice(0, firstKeptIndex)
 }
 
 /** What {@link confirmNewRoots} needs of an identity. */

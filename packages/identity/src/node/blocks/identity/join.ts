@@ -13,7 +13,7 @@ import { type Credentials, createRequestDeadline, requestCredentials } from '../
 import { readPem } from '../given-files.ts'
 import { warnOfIgnoredAgent } from '../ignored-agent.ts'
 import type { IdentityFile } from './identity-file.ts'
-import { rootsOf, warnOfLaterRoots } from './identity-roots.ts'
+import { rootsOf } from './identity-roots.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
 import { withoutCertificate } from './request-clients.ts'
 import { digestIn, hasDigest, isBundleGiven, obtainTrustBundle } from './trust-bundle-source.ts'
@@ -76,7 +76,6 @@ export async function saveJoined(credentials: Credentials, file: IdentityFile): 
   if (clusterId !== credentials.clusterId) throw identityOfAnotherCa()
   // The previous credentials and the key links belong to the replaced node, so they are dropped.
   await file.update(() => ({ credentials, pendingKey: null, previous: null, keyLinks: new Uint8Array() }))
-  warnOfLaterRoots(credentials)
   return credentials
 }
 

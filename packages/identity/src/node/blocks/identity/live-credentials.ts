@@ -13,7 +13,7 @@ import { createTrigger, type Trigger } from '../../../renewal/trigger.ts'
 import type { Credentials } from '../credentials.ts'
 import type { IdentityEvictions } from './identity-evictions.ts'
 import type { IdentityFile } from './identity-file.ts'
-import { leadsTo, rootsOf } from './identity-roots.ts'
+import { leadsTo, replacedRoots } from './identity-roots.ts'
 import type { IdentityTls } from './identity-tls.ts'
 
 /** The certificate and the roots that an open identity uses. */
@@ -79,10 +79,9 @@ export function createLiveCredentials(
       else if (listedNextRoot !== nextRoot) switchTo(current, listedNextRoot)
       if (isRootStored) return
       await file.update(({ credentials, formerRoots }) => {
-        const storedRoots = rootsOf(credentials?.trustBundle ?? trustBundle)
         // The application's options may still name a dropped root. It is remembered, so that a later join does not
         // trust it.
-        const droppedRoots = storedRoots.filter((pem) => !trustBundle.includes(pem))
+        const droppedRoots = replacedRoots(credentials?.trustBundle ?? trustBundle, trustBundle)
         return { credentials: current, formerRoots: [...formerRoots, ...droppedRoots] }
       })
       isRootStored = true
