@@ -125,7 +125,8 @@ class Worker:
         require(re.fullmatch(r"[0-9a-z]{25}", leaf.node), "the certificate has no node id")
         require((leaf.cluster, leaf.node) == (former.cluster, former.node), "the certificate has another id")
         require(all(issuer.issued(each) for each, issuer in zip(chain, chain[1:])), "the chain is broken")
-        require(any(root.issued(chain[-1]) for root in certificates(self.state["roots"])), "the chain has another root")
+        roots = certificates(self.state["roots"])
+        require(any(root.issued(each) for root in roots for each in chain), "the chain has another root")
         start = leaf.start if now < (leaf.start + leaf.end) / 2 else now  # A clock that is ahead must cause no loop.
         renew_at = start + random.uniform(0.5, 0.8) * (leaf.end - start)
         self.save(chain=text, key=key, next_key="", csr="", renew_at=renew_at)
@@ -147,9 +148,16 @@ class Worker:
             self.confirmed_at = now
             print("confirmed the new root")
 
+    def missed_roots(self, roots: list[Certificate]) -> list[Certificate]:
+        """Returns the cross-signed copies between the leaf and the nearest trusted root."""
+        chain = certificates(self.state["chain"])
+        top = next((at for at, each in enumerate(chain) if any(root.issued(each) for root in roots)), 0)
+        return chain[1 : top + 1]
+
     def accept_list(self, text: str) -> None:
         state, roots, now = self.state, certificates(self.state["roots"]), time.time()
-        sequence, valid_until, evicted, announced = verify_list(text, self.leaf.cluster, roots, now)
+        signers = roots + self.missed_roots(roots)
+        sequence, valid_until, evicted, announced = verify_list(text, self.leaf.cluster, signers, now)
         require(sequence >= state["sequence"] or valid_until > state["valid_until"], "the list is outdated")
         evicted |= {name: until for name, until in state["evicted"].items() if until > max(now, evicted.get(name, 0))}
         if self.leaf.node in evicted:
@@ -162,6 +170,9 @@ class Worker:
             print(f"{self.file}: {error}", file=sys.stderr)
 
     def follow_roots(self, roots: list[Certificate], announced: list[Certificate], now: float) -> None:
+        if announced and der(announced[0].key) in (der(copy.key) for copy in self.missed_roots(roots)):
+            self.save(roots=announced[0].pem)
+            print("took the root of a missed rotation")
         if len(announced) == 3:
             old, new, cross = announced
             is_root = new.issued(new) and new.extension(x509.BasicConstraints).ca

@@ -150,7 +150,7 @@ describe('a join', () => {
     await expect(answering(async (csr) => await other.sign(csr, newGrant()))).rejects.toThrowCode('PEER_UNTRUSTED')
     await expect(answering(() => 'forbidden')).rejects.toThrowCode('CERTIFICATE_MALFORMED')
     await expect(answering(() => undefined)).rejects.toThrow(
-      'join has returned no certificate: the result of join is undefined',
+      'the result of join must be PEM, DER or an object of @peculiar/x509, but is undefined',
     )
     closedAtEnd(await openIdentity(machine))
   })

@@ -274,6 +274,20 @@ describePeer('the Python worker', HAS_PYTHON ? needs('openssl') : 'no python3-cr
     await worker.receives('after the rotations')
   })
 
+  it('keeps its id, and takes the new root, if it has expired and missed a whole rotation', async () => {
+    const clock = machineClock(-55 * MINUTE_MS)
+    const server = await openServer(clock)
+    const worker = await joinWorker(server)
+    await worker.kill()
+    clock.skip(65 * MINUTE_MS)
+    await server.ca.rotateRoot()
+    await expect.poll(() => server.ca.nextRoot, PATIENT).toBeNull()
+    await server.me.renewNow()
+    await startWorker(worker.directory, [server.url], { aheadMinutes: 10 }).prints('took the root of a missed rotation')
+    expect(worker.state().roots).toBe(server.ca.trustBundle)
+    await worker.receives('after the rotation')
+  })
+
   it.each(['rsa:2048', 'ed25519'])(
     'works with an imported %s root without a key usage, and leaves it',
     async (type) => {

@@ -8,6 +8,8 @@ import { type BlockEvent, memoryStore, openCa, openIdentity } from '@leastwise/i
 import { openSecrets, receiveSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { missRotations } from '../../identity/blocks/protocol/missed-rotation-support.ts'
+import { openServer } from '../../identity/blocks/protocol/support.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { formerRelease, lacksFormerRelease } from '../support/former-release.ts'
@@ -82,5 +84,15 @@ describePeer('the blocks of the last release', lacksFormerRelease(), () => {
       await useEachLink({ ...former, [name]: OURS[name] }, `our ${name} among the former calls`)
     }
     expect(warnings.mock.calls).toEqual([])
+  })
+
+  it('has workers that return after a rotation which they have missed', { timeout: 2 * BUILD_LIMIT_MS }, async () => {
+    const former = await installFormerCalls()
+    const { store, own, nodeId } = await missRotations(1)
+    const { ca, url } = await openServer({ store })
+    await using worker = await former.openIdentity({ store: own, url })
+    await until('the new root', () => worker.trustBundle.includes(ca.trustBundle))
+    await worker.updateEvictions(await ca.evictions())
+    expect([worker.nodeId, worker.trustBundle]).toEqual([nodeId, ca.trustBundle])
   })
 })

@@ -38,7 +38,7 @@ describe('the option url', () => {
     [{ token: () => 'a', trustBundle: 'b' }, 'url is missing'],
     [{ url: undefined }, 'url is missing'],
     [{ uri: DOWN }, /no option "uri".* url,/],
-    [{ join: () => '' }, 'renew is undefined'],
+    [{ join: () => '' }, 'renew must be a function, but is undefined'],
     [{ url: [] }, 'the array is empty'],
     [{ url: 'a.example:8443' }, 'url has no scheme; begin it with https://'],
     [{ url: [DOWN, 'wss://a.example'] }, 'item 2 has another scheme'],

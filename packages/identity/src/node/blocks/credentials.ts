@@ -4,7 +4,7 @@
 import {
   awaitUnlessAborted,
   type Clock,
-  checkOption,
+  checkArgument,
   createDeadline,
   equalBytes,
   type JoinedSignal,
@@ -15,6 +15,7 @@ import { type NodeSubject, parseNodeSubject } from '../../certificate/node-ident
 import type { Validity } from '../../certificate/validity.ts'
 import type { Zone } from '../../certificate/zone.ts'
 import { IdentityError } from '../../errors.ts'
+import { X509_INPUT } from '../../helpers/rules.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import { parseTrustBundle } from '../../verifying/trust-bundle.ts'
 import { verifyPeerSync } from '../../verifying/verify.ts'
@@ -22,7 +23,7 @@ import type { PendingKey } from '../keys/next-key.ts'
 import { systemVerifier } from '../keys/signer.ts'
 import { secureContextOptions, type TlsIdentity } from '../tls/tls-options.ts'
 import { certifiedZone } from './certified-zone.ts'
-import { readPem, TYPES } from './given-files.ts'
+import { readPem } from './given-files.ts'
 import type { IdentityRequestOptions, RequestCertificate } from './request-types.ts'
 
 /**
@@ -70,8 +71,8 @@ export async function requestCredentials(key: PendingKey, request: CertificateRe
   const csr = Buffer.from(key.csr).toString()
   const answer = await awaitUnlessAborted(Promise.resolve(send(csr, { agent, signal })), signal)
   // The compiler does not check this result.
-  const nameInErrors = `${name} has returned no certificate: the result of ${name}`
-  checkOption('openIdentity', nameInErrors, answer, 'PEM, DER or an object of @peculiar/x509', TYPES)
+  const nameInErrors = `the result of ${name}`
+  checkArgument('openIdentity', nameInErrors, answer, X509_INPUT)
   const certificateChain = readPem('certificate', answer, nameInErrors)
   const chain = parseCertificateChain(certificateChain)
   if (!equalBytes(leafOf(chain).publicKey, key.publicKey))

@@ -6,12 +6,14 @@
 //
 // The CA itself never trusts the former root again. An exposed rotation leaves no bridge.
 
+import { parseCertificate } from '../../../certificate/certificate.ts'
 import type { Role } from '../../../certificate/node-identity.ts'
 import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/list-codec.ts'
 import type { NodeRecord } from '../../../membership/node-record.ts'
 import { MAX_RECOVERY_GRACE_MS } from '../../../recovery/recoveries.ts'
 import type { RootBridge } from '../../../rotation/rotation-state.ts'
-import { MAX_CHAIN_CERTIFICATES } from '../../../verifying/chain.ts'
+import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '../../../verifying/chain.ts'
+import { namesIssuer } from '../../../verifying/path.ts'
 import { authorityOf, type CaState, type CaTimes } from './ca-events.ts'
 
 /** The longest grace period, because a restart may raise `graceMs`, and a day for the last worker to get a list. */
@@ -29,10 +31,16 @@ export function bridgesOf(state: CaState, { trustedTime }: CaTimes): readonly Ro
   return gapIndex === -1 ? bridges : bridges.slice(0, gapIndex)
 }
 
-/** Whether the node's last certificate was issued with this bridge, after the end of its rotation. */
-function hasCrossed({ certificate, certificates }: NodeRecord, { crossSigned, until }: RootBridge): boolean {
-  const issuedAt = certificates.at(-1)?.at ?? 0
-  return issuedAt >= until - BRIDGE_MS && certificate?.includes(crossSigned) === true
+/** Returns the bridges up to the oldest root that the node's last chain leads to. The node may trust only that root. */
+function bridgesToLastChain({ certificate }: NodeRecord, bridges: readonly RootBridge[]): readonly RootBridge[] {
+  const chainPem = certificate ?? ''
+  if (bridges.length === 0 || chainPem === '') return []
+  const chain = parseCertificateChain(chainPem)
+  const oldestIndex = bridges.findLastIndex((bridge) => {
+    const formerRoot = parseCertificate(bridge.certificate)
+    return chain.some((member) => namesIssuer(member, formerRoot))
+  })
+  return bridges.slice(0, oldestIndex + 1)
 }
 
 interface ChainHolder {
@@ -49,9 +57,14 @@ interface ChainHolder {
 export function bridgesFor(state: CaState, holder: ChainHolder, times: CaTimes): readonly RootBridge[] {
   const { role, node, isReturning } = holder
   const bridges = bridgesOf(state, times)
-  if (role === 'manager' || isReturning) return bridges
-  const hasReturned = node !== null && bridges.some((bridge) => hasCrossed(node, bridge))
-  return hasReturned ? bridges : []
+  if (role === 'manager') return bridges
+  if (node === null) return []
+  const neededBridges = bridgesToLastChain(node, bridges)
+  if (isReturning) return neededBridges
+  // After the end of a rotation, only a return gives a worker a chain that leads to the former root.
+  const lastIssuedAt = node.certificates.at(-1)?.at ?? 0
+  const hasReturned = neededBridges.some(({ until }) => lastIssuedAt >= until - BRIDGE_MS)
+  return hasReturned ? neededBridges : []
 }
 
 /** Whether the node's last chain lacks one of these bridges, although it has room for it. */

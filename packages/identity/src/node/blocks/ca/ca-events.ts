@@ -24,6 +24,7 @@ import type { NodeRecord } from '../../../membership/node-record.ts'
 import { type AuthorityState, authorityEvents, clusterAuthority } from '../../../rotation/authority-state.ts'
 import type { FoundedAuthority } from '../../../rotation/founded.ts'
 import type { RotationEvent } from '../../../rotation/rotation-messages.ts'
+import { type CaSettings, settingsIn } from './ca-settings.ts'
 import { addBeyondLimit, lastRequestOf, withEvictedId, withFirstRoot, withRequest } from './stand-ins.ts'
 
 /** A root in PEM, with its key as PKCS #8 in base64. The key is null if it is not stored. */
@@ -73,7 +74,8 @@ export interface CertificateIssued {
 export const originOf = ({ tokenId, admittedAt }: NodeRecord): Pick<CertificateIssued, 'admittedAt' | 'tokenId'> =>
   tokenId === undefined ? {} : { tokenId, admittedAt }
 
-interface CountersRaised extends Partial<Counters> {
+/** Release 0.16 ignores the settings in this event, and its snapshot drops them. */
+interface CountersRaised extends Partial<Counters>, Partial<CaSettings> {
   readonly type: 'counters-raised'
   /** The trusted time, under its stored name. */
   readonly past?: number
@@ -97,6 +99,10 @@ export type CaEvent =
 export interface CaState extends Counters {
   /** The last stored {@link CaTimes.trustedTime}. It is 0 in a state of release 0.4. */
   readonly storedTime: number
+  /** The options that `openCa` was last given. */
+  readonly settings: Partial<CaSettings>
+  /** The longest lifetime among the certificates in the events. It is derived, and not stored. */
+  readonly longestLifetimeMs: number
   /** It holds no private key, because events are stored as JSON. */
   readonly authority: AuthorityState
   /** The current root, and during a rotation also the new root. */
@@ -126,6 +132,8 @@ export const NO_CA: CaState = /* @__PURE__ */ (() => ({
   members: membership.initial,
   book: evictionBook.initial,
   storedTime: 0,
+  settings: {},
+  longestLifetimeMs: 0,
   lead: null,
   listNumber: 0,
   crlNumber: 0,
@@ -154,13 +162,18 @@ function withMembership(state: CaState, event: MembershipEvent, at: number): CaS
   return addBeyondLimit(nextState.book, withdrawals).reduce(evolveCa, nextState)
 }
 
+function withLifetimesOf(state: CaState, certificates: NodeRecord['certificates']): CaState {
+  const lifetimes = certificates.map(({ notAfter, at = notAfter }) => notAfter - at)
+  return { ...state, longestLifetimeMs: Math.max(state.longestLifetimeMs, ...lifetimes) }
+}
+
 /** `membership` expects two events, a request and then its certificate. Both follow from this one stored event. */
 function withCertificate(state: CaState, event: CertificateIssued): CaState {
   const { nodeId, role, serial, notAfter, at, request: summary = '', chain: certificate = '' } = event
   const origin = { at: event.admittedAt ?? at, ...(event.tokenId === undefined ? {} : { tokenId: event.tokenId }) }
   const members = withRequest(state.members, { nodeId, role, summary, origin })
   const recorded = { type: 'certificate-recorded', nodeId, csr: summary, certificate, serial, notAfter, at } as const
-  return withMembership({ ...state, members }, recorded, at)
+  return withMembership({ ...withLifetimesOf(state, [event]), members }, recorded, at)
 }
 
 /** The eviction list carries the roots. So it gets a new number at the start and at the end of a rotation. */
@@ -188,7 +201,8 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
       const { past: storedTime = state.storedTime, lead = state.lead } = event
       const { listNumber = state.listNumber, crlNumber = state.crlNumber } = event
       const exposedUntil = event.exposedUntil ?? state.exposedUntil
-      return { ...state, storedTime, lead, listNumber, crlNumber, exposedUntil }
+      const settings = { ...state.settings, ...settingsIn(event) }
+      return { ...state, storedTime, lead, listNumber, crlNumber, exposedUntil, settings }
     }
     case 'certificate-issued':
       return withCertificate(state, event)
@@ -198,7 +212,7 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
       // The snapshot before this event may have dropped the node as expired.
       return nodeOf(state.members, event.nodeId) === null ? state : withMembership(state, event, event.at)
     case 'node-restored':
-      return { ...state, members: membership.evolve(state.members, event) }
+      return { ...withLifetimesOf(state, event.node.certificates), members: membership.evolve(state.members, event) }
     case 'evictions-added':
     case 'ended-forgotten': {
       // Both events change the book. `ended-forgotten` removes the evictions that have ended.
@@ -254,7 +268,7 @@ export function* snapshotOfCa(state: CaState): Generator<CaEvent, void, void> {
   for (const node of valuesOf(members.nodes)) yield* eventsOfNode(node, storedTime)
   for (const { nodeId } of valuesOf(members.evictions)) yield { type: 'node-evicted', nodeId }
   yield* evictionBookEvents(state.book)
-  yield { type: 'counters-raised', past: storedTime, lead, listNumber, crlNumber, exposedUntil }
+  yield { type: 'counters-raised', past: storedTime, lead, listNumber, crlNumber, exposedUntil, ...state.settings }
 }
 
 /** Returns when the newest certificate was issued, or the root began. A state of release 0.4 has no `storedTime`. */

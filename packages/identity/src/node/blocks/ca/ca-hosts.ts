@@ -1,10 +1,11 @@
 // Signs TLS server certificates for DNS names and IP addresses: for the application (`ca.signHost`), and for a node
 // that the option `hosts` gives names to. The CA stores nothing about them, so they cannot be revoked.
 
-import { checkOption, checkOptions } from '@leastwise/base'
+import { ANYTHING, checkArgument, optional, readOptions, WHOLE_NUMBER } from '@leastwise/base'
 import { type Emit, systemDigest, systemRandom } from '@leastwise/base/node'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { IdentityError } from '../../../errors.ts'
+import { X509_INPUT } from '../../../helpers/rules.ts'
 import { longestLifetimeMs } from '../../../issuing/issue.ts'
 import { issueHostCertificate } from '../../../issuing/issue-host.ts'
 import type { HostGrant } from '../../../issuing/issue-host-arguments.ts'
@@ -13,7 +14,6 @@ import type { Csr } from '../../../request/csr.ts'
 import { formatCertificateChain, parseCertificateChain } from '../../../verifying/chain.ts'
 import type { PeerIdentity } from '../../../verifying/verify.ts'
 import { systemVerifier } from '../../keys/signer.ts'
-import { TYPES } from '../given-files.ts'
 import type { CaState, CaTimes } from './ca-events.ts'
 import type { Issuers } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
@@ -28,7 +28,6 @@ import { checkExposedPeer } from './renew-peer.ts'
 /** An evicted node keeps its host names for this long. Web servers outlast an outage of almost half of it. */
 // Limit: longest lifetime of a certificate of `watchHostCertificate`.
 const HOST_LIFETIME_MS = 7 * 86_400_000
-const GRANT = { hosts: 'anything', lifetimeMs: 'a whole number?' } as const
 
 /** A verified peer, or the identity of this process. */
 type Requester = PeerIdentity | Pick<PeerIdentity, 'nodeId' | 'notAfter' | 'role'>
@@ -100,14 +99,14 @@ export function createHostSigning(
   }
   return {
     signHost: async (givenCsr, grant) => {
-      const { hosts, lifetimeMs = issuers.lifetimeMs } = checkOptions(
+      const rules = { hosts: ANYTHING, lifetimeMs: optional(WHOLE_NUMBER) }
+      const { hosts, lifetimeMs = issuers.lifetimeMs } = readOptions(
         'ca.signHost',
-        copyGrant(grant, GRANT),
-        GRANT,
-        TYPES,
+        copyGrant(grant, Object.keys(rules)),
+        rules,
       )
       checkLifetime(lifetimeMs)
-      checkOption('ca.signHost', 'csr', requestIn(givenCsr), 'PEM, DER or an object of @peculiar/x509', TYPES)
+      checkArgument('ca.signHost', 'csr', requestIn(givenCsr), X509_INPUT)
       const csr = await parseRequest(givenCsr, options)
       return await sign(await log.sync(), csr, { hosts, lifetimeMs })
     },

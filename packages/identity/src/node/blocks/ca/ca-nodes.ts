@@ -3,10 +3,11 @@
 //
 // A node's `roleEpoch` counts its changes of role. The book holds the evictions that the signed lists still name.
 
-import { withoutPrototype } from '@leastwise/base'
+import { readField, withoutPrototype } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import type { NodeId, Role } from '../../../certificate/node-identity.ts'
 import type { Zone } from '../../../certificate/zone.ts'
+import { valuesOf } from '../../../collections/sharded-map.ts'
 import { IdentityError } from '../../../errors.ts'
 import type { Eviction } from '../../../eviction/eviction.ts'
 import { evictionBook } from '../../../eviction/eviction-book.ts'
@@ -133,11 +134,22 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
 const ROUND_UP_MS = 999
 const wholeSeconds = (ms: number): number => Math.floor(ms / 1000) * 1000
 
+/** Both kinds of id look alike. The eviction of a token's id would succeed, and leave its nodes in the cluster. */
+function checkIsNoTokenId({ members }: CaState, id: string): void {
+  for (const { nodeId, tokenId } of valuesOf(members.nodes))
+    if (tokenId === id)
+      throw new IdentityError(
+        'NODE_UNKNOWN',
+        `this is the id of a join token, with which the node ${nodeId} has joined; give the nodeId of an entry of ca.nodes()`,
+      )
+}
+
 /**
  * Returns the events that evict a node, and the number of its revoked certificates. Unlike a manager, the CA evicts
  * any id, and also its last manager.
  *
- * @param lifetimeMs - The lifetime of a certificate that is missing in the state, as after a restore from a backup.
+ * @param lifetimeMs - The lifetime that this process gives to certificates.
+ * @throws IdentityError `NODE_UNKNOWN` for the id of a node's token.
  */
 export function decideEviction(
   state: CaState,
@@ -147,13 +159,16 @@ export function decideEviction(
 ): { readonly events: readonly CaEvent[]; readonly revoked: number } {
   if (isEvicted(state.members, nodeId)) return { events: [], revoked: 0 }
   const node = nodeOf(state.members, nodeId)
+  if (node === null) checkIsNoTokenId(state, nodeId)
   // A certificate needs no revocation if it had certainly expired when the last one was issued.
   const lastIssuedAt = Math.min(trustedTime, node?.certificates.at(-1)?.at ?? 0)
   const certificates = node?.certificates.filter(({ notAfter }) => notAfter >= lastIssuedAt) ?? []
   const at = wholeSeconds(now)
   const reason = 'privilege-withdrawn'
-  // The eviction must outlast each certificate of the node, also one that was just issued and is missing here.
-  const unrecordedExpiry = Math.max(now, state.storedTime) + lifetimeMs + ROUND_UP_MS
+  // The eviction must outlast each certificate of the node, also one that a restore has lost. That one may be from a
+  // time with a longer lifetime.
+  const longestMs = Math.max(lifetimeMs, state.longestLifetimeMs, readField(state.settings, 'lifetimeMs') ?? 0)
+  const unrecordedExpiry = Math.max(now, state.storedTime) + longestMs + ROUND_UP_MS
   const lastExpiry = wholeSeconds(Math.max(unrecordedExpiry, node?.latestNotAfter ?? 0))
   // The entry for the node refuses it at each machine. The entries for its certificates are for the CRL.
   const evictions: Eviction[] = [

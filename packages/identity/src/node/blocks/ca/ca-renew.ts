@@ -4,17 +4,15 @@
 //
 // The signatures are key links: with each, a former key of the node has named its next key.
 
-import { checkOption, equalBytes } from '@leastwise/base'
+import { checkArgument, equalBytes, FUNCTION } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { IdentityError } from '../../../errors.ts'
 import type { NodeRecord } from '../../../membership/node-record.ts'
 import { hasOlderKeyLink, isLinked } from '../../../recovery/key-links.ts'
-import { recoveries } from '../../../recovery/recoveries.ts'
 import { lastCertificateOf, recoverableNode, superseded, withinGrace } from '../../../recovery/returning-node.ts'
 import { type Csr, verifyCsr } from '../../../request/csr.ts'
 import { systemVerifier } from '../../keys/signer.ts'
 import { certifiedZone } from '../certified-zone.ts'
-import { TYPES } from '../given-files.ts'
 import { type ReturnClaim, returnClaimOf } from '../return-request.ts'
 import { authorityOf, type CaState, type CaTimes } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
@@ -32,13 +30,6 @@ import { lastRequestOf } from './stand-ins.ts'
 // Limit: difference between the clocks of `openCa` and of an expired node that returns.
 // Beyond it: `RECOVERY_CHALLENGE_EXPIRED`.
 const MAX_RETURN_SKEW_MS = 3_600_000
-
-/** Returns the checked option `graceMs`: how long after its expiry a worker may still return. */
-export function graceOf({ graceMs = recoveries.initial.graceMs }: Pick<CaOptions, 'graceMs'>): number {
-  // The decider throws for a period that is out of range. Its events are not needed.
-  recoveries.decide(recoveries.initial, { type: 'set-recovery-grace', graceMs })
-  return graceMs
-}
 
 /** Returns a node with its last certificate. It throws if the node is unknown, or if either of them is evicted. */
 function findReturningNode({ members, book }: CaState, nodeId: string): { node: NodeRecord; certificate: Certificate } {
@@ -95,7 +86,7 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
   }
 
   return async (givenCsr, peerOf) => {
-    checkOption('ca.renew', 'peerOf', peerOf, 'a function', TYPES)
+    checkArgument('ca.renew', 'peerOf', peerOf, FUNCTION)
     const csr = await parseRequest(givenCsr, options)
     // A returning worker names itself in the subject of its request. Any other caller must be a peer.
     const claim = returnClaimOf(csr)

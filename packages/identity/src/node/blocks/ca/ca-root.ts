@@ -1,12 +1,13 @@
 // Creates a root for `openCa`, or imports the application's. A key is stored only if it was made here or given as PEM
 // or DER. A `Signer` or a `CryptoKey` stays with the application, so the stored state then has no key of that root.
 
-import { checkOption, copySettings, equalBytes, isBytes } from '@leastwise/base'
+import { checkArgument, copySettings, equalBytes, isBytes } from '@leastwise/base'
 import { followRenewals, systemRandom } from '@leastwise/base/node'
 import { type Certificate } from '../../../certificate/certificate.ts'
 import { isSelfIssued } from '../../../certificate/issuer-rules.ts'
 import { IdentityError } from '../../../errors.ts'
 import type { SigningAuthority } from '../../../external/signing-authority.ts'
+import { X509_INPUT } from '../../../helpers/rules.ts'
 import { selfSignedRoot } from '../../../issuing/self-signed-root.ts'
 import { type SubtleSigning, webCryptoSigner } from '../../../issuing/web-crypto-signer.ts'
 import type { Signer } from '../../../ports.ts'
@@ -16,7 +17,7 @@ import { parseTrustBundle, verifyTrustBundleRoots } from '../../../verifying/tru
 import type { ExternalCaOptions } from '../../external/connect-external-ca.ts'
 import { openSigner } from '../../keys/given-key.ts'
 import { createNodeKey, exportPrivateKey, systemVerifier } from '../../keys/signer.ts'
-import { readPem, TYPES, type X509Input } from '../given-files.ts'
+import { readPem, type X509Input } from '../given-files.ts'
 import type { StoredRoot } from './ca-events.ts'
 
 /** A `CryptoKey` of any Web Crypto provider. */
@@ -109,7 +110,7 @@ export function readRoot(givenRoot: X509Input): Certificate {
 /** Reads `external.intermediates`, and returns the signing certificate first. A root among them is left out. */
 export function readIntermediates(givenFiles: X509Input | readonly X509Input[]): readonly Certificate[] {
   const certificates = [givenFiles].flat().flatMap((file) => {
-    checkOption('openCa', 'external.intermediates', file, 'PEM, DER or an object of @peculiar/x509', TYPES)
+    checkArgument('openCa', 'external.intermediates', file, X509_INPUT)
     return parseCertificateChain(readPem('certificate', file, 'external.intermediates'))
   })
   const certificatesByPem = new Map(certificates.map((certificate) => [certificate.pem, certificate]))

@@ -93,11 +93,11 @@ function leavesWorkerBehind(state: CaState, at: number): boolean {
   return false
 }
 
-function eventsOfEnd(state: CaState, at: number): readonly CaEvent[] {
+function eventsOfEnd(state: CaState, { now, trustedTime: at }: CaTimes): readonly CaEvent[] {
   // An identity that has not heard of the end accepts the old root until its list is stale.
   if (isExposed(state))
     return [{ type: 'counters-raised', exposedUntil: at + EVICTION_LIST_LIFETIME_MS }, ...finishAndClose(at, 0)]
-  const bridgeUntil = leavesWorkerBehind(state, at) ? at + BRIDGE_MS : 0
+  const bridgeUntil = leavesWorkerBehind(state, at) ? Math.floor(now) + BRIDGE_MS : 0
   return finishAndClose(at, bridgeUntil)
 }
 
@@ -115,7 +115,7 @@ export function decideRotationEnd(state: CaState, times: CaTimes): readonly CaEv
       stragglers.set(target, node.nodeId)
       return []
     }
-  return eventsOfEnd(state, times.trustedTime)
+  return eventsOfEnd(state, times)
 }
 
 /**
@@ -126,7 +126,7 @@ export function decideManualEnd(state: CaState, times: CaTimes): readonly CaEven
   const lateNodes = [...valuesOf(state.members.nodes)].filter(
     (node) => delaysRotation(state, node, times) && !hasCurrentIssuer(state, node),
   )
-  if (lateNodes.length === 0) return eventsOfEnd(state, times.trustedTime)
+  if (lateNodes.length === 0) return eventsOfEnd(state, times)
   throw new IdentityError(
     'ROTATION_INCOMPLETE',
     `${lateNodes.length} of the nodes have no certificate from the new root, such as ${lateNodes[0]?.nodeId}; let them renew, or evict them`,

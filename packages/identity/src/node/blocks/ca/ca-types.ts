@@ -13,11 +13,14 @@ export interface CaOptions extends BlockOptions, CaRootOptions {
    * or store is then refused, and gets no new CA.
    */
   readonly clusterId?: string | undefined
-  /** The lifetime of the certificates, at least 10 seconds. The default is 90 days. */
+  /**
+   * The lifetime of the certificates, at least 10 seconds. The CA stores this option, `graceMs` and `temporary`, and a
+   * call that omits one takes the stored value. The first default is 90 days.
+   */
   readonly lifetimeMs?: number
   /**
-   * How long after the expiry of its certificate a worker may still renew without a new token. The default and the
-   * maximum are a week.
+   * How long after the expiry of its certificate a worker may still renew without a new token. The first default
+   * and the maximum are a week.
    */
   readonly graceMs?: number
   /**
@@ -111,6 +114,7 @@ export interface Ca extends BlockMethods {
    * The node's host certificates stay valid until they expire, so also remove the machine from DNS and load balancers.
    *
    * @returns `revoked`, the number of the node's certificates that this call has added to the CRL.
+   * @throws IdentityError `NODE_UNKNOWN` for the id of a node's join token.
    */
   readonly evict: (nodeId: string) => Promise<{ readonly revoked: number }>
   /**
@@ -127,7 +131,8 @@ export interface Ca extends BlockMethods {
   /**
    * Starts to replace the root certificate. The CA creates the new root, unless you give `root` or `key`. The promise
    * resolves at the start of the rotation, and a further call during the rotation changes nothing. The rotation ends
-   * when each node uses a certificate of the new root, has expired, or is evicted.
+   * when each node uses a certificate of the new root, has expired, or is evicted. An expired worker can still return
+   * within `graceMs`, unless the rotation has `exposed`.
    *
    * Set `exposed` if the old root's key has leaked, because its thief can forge certificates. Until a day after the
    * rotation, the CA then renews only the last certificate that it has recorded for each node. It renews no certificate

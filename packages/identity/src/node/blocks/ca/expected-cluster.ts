@@ -1,9 +1,9 @@
 // With a missing volume or a wrong database, a server would start another CA, which none of its machines trusts. If the
 // host names its cluster, the server refuses to start instead.
 
+import { checkArgument, optional } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
-import { checkClusterId, optional } from '../../../helpers/argument-checks.ts'
-import type { CaOptions } from './ca-types.ts'
+import { CLUSTER_ID } from '../../../helpers/rules.ts'
 
 /** The checks of the option `clusterId`. Without that option, both pass. */
 interface ExpectedCluster {
@@ -12,10 +12,10 @@ interface ExpectedCluster {
   readonly checkStored: (place: string, storedId: string) => void
 }
 
-export function expectCluster(options: Pick<CaOptions, 'clusterId'>): ExpectedCluster {
+export function expectCluster(givenId: string | undefined): ExpectedCluster {
   // An id from a file ends with a line break.
-  const expectedId = options.clusterId?.trim()
-  optional(checkClusterId)('openCa: clusterId', expectedId)
+  const expectedId = givenId?.trim()
+  checkArgument('openCa', 'clusterId', expectedId, optional(CLUSTER_ID))
   return {
     checkMayBootstrap: (place) => {
       if (expectedId !== undefined)

@@ -2,15 +2,15 @@
 
 import {
   checkNoInheritedZone,
-  checkObject,
-  checkWholeNumber,
   copyArgument,
-  hideCredentials,
+  optional,
   RENEWAL_ID_PREFIX,
-  readField,
+  type Rules,
+  readOptions,
+  WHOLE_NUMBER,
 } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
-import { checkNodeId, checkRole, checkZone } from '../../../helpers/argument-checks.ts'
+import { NODE_ID, ROLE, ZONE } from '../../../helpers/rules.ts'
 import type { ShownToCa } from './ca-restore-warning.ts'
 import type { CaGrant } from './ca-types.ts'
 
@@ -20,32 +20,19 @@ import type { CaGrant } from './ca-types.ts'
 export const MIN_CA_LIFETIME_MS = 10_000
 
 export function checkLifetime(lifetimeMs: number): void {
-  checkWholeNumber('lifetimeMs', lifetimeMs)
   if (lifetimeMs < MIN_CA_LIFETIME_MS)
     throw new IdentityError('LIFETIME_TOO_SHORT', 'lifetimeMs is under 10 seconds; give the lifetime in milliseconds')
 }
 
-/** Returns the checked lifetime of a grant, or the default if it has none. */
-export function readLifetime(grant: CaGrant, defaultMs: number): number {
-  const lifetimeMs = readField(grant, 'lifetimeMs')
-  if (lifetimeMs === undefined) return defaultMs
-  checkLifetime(lifetimeMs)
-  return lifetimeMs
+const GRANT_RULES: Rules<CaGrant> = {
+  nodeId: NODE_ID,
+  role: ROLE,
+  zone: optional(ZONE),
+  lifetimeMs: optional(WHOLE_NUMBER),
 }
 
-/** The fields of a grant, and the other fields of the results of `tokens.redeem` and `identity.peerOf`. */
-const GRANT_FIELDS: Readonly<Record<keyof CaGrant, true> & Record<string, true>> = {
-  nodeId: true,
-  role: true,
-  zone: true,
-  lifetimeMs: true,
-  tokenId: true,
-  clusterId: true,
-  serial: true,
-  notBefore: true,
-  notAfter: true,
-  fingerprint: true,
-}
+/** The other fields of the results of `tokens.redeem` and `identity.peerOf`. */
+const RESULT_FIELDS = ['tokenId', 'clusterId', 'serial', 'notBefore', 'notAfter', 'fingerprint']
 
 function allKeysOf(value: object | null): readonly PropertyKey[] {
   if (value === null || value === Object.prototype) return []
@@ -53,32 +40,33 @@ function allKeysOf(value: object | null): readonly PropertyKey[] {
 }
 
 /** Copies a grant, and reads only its known fields. It may be a row of an ORM, whose other getters run queries. */
-export function copyGrant<Grant>(grant: Grant, knownFields: object = GRANT_FIELDS): Grant {
+export function copyGrant<Grant>(
+  grant: Grant,
+  knownFields: readonly PropertyKey[] = [...Object.keys(GRANT_RULES), ...RESULT_FIELDS],
+): Grant {
   if (typeof grant !== 'object') return grant
-  const otherKeys = allKeysOf(grant).filter((key) => !Object.hasOwn(knownFields, key))
+  const otherKeys = allKeysOf(grant).filter((key) => !knownFields.includes(key))
   // `copyArgument` calls no getter of the fields in its second argument.
   return copyArgument(grant, otherKeys)
 }
 
-/** @param signerId - The id under which the CA signs its eviction lists. No node may get it. */
-export function checkGrant(grant: CaGrant, clusterId: string, signerId: string): void {
+/**
+ * Checks a grant, and returns its lifetime, if it has one.
+ *
+ * @param signerId - The id under which the CA signs its eviction lists. No node may get it.
+ */
+export function checkGrant(grant: CaGrant, clusterId: string, signerId: string): Pick<CaGrant, 'lifetimeMs'> {
   // This throws if `Object.prototype` has a `zone`, which each grant without a zone would inherit.
   checkNoInheritedZone()
-  checkObject('grant', grant)
+  const { nodeId } = Object(grant) as { readonly nodeId?: unknown }
   // `tokens.redeem` gives such an id to the request of an expired node, so that this call refuses it.
-  if (typeof grant.nodeId === 'string' && grant.nodeId.startsWith(RENEWAL_ID_PREFIX))
+  if (typeof nodeId === 'string' && nodeId.startsWith(RENEWAL_ID_PREFIX))
     throw new IdentityError(
       'TOKEN_NOT_FOR_RENEWAL',
       'the request is the renewal of an expired machine, and not a join; pass it to ca.renew, and not to tokens.redeem',
     )
-  checkNodeId('grant.nodeId', grant.nodeId)
-  checkRole('grant.role', grant.role)
-  if (grant.zone !== undefined) checkZone('grant.zone', grant.zone)
-  const unknownField = Object.keys(grant).find((name) => !Object.hasOwn(GRANT_FIELDS, name))
-  if (unknownField !== undefined)
-    throw new TypeError(
-      `ca.sign: a grant has no field ${JSON.stringify(hideCredentials(unknownField))}; it has nodeId, role, zone, lifetimeMs`,
-    )
+  const checkedGrant = readOptions('ca.sign', grant, GRANT_RULES, RESULT_FIELDS)
+  if (checkedGrant.lifetimeMs !== undefined) checkLifetime(checkedGrant.lifetimeMs)
   if ('clusterId' in grant && grant.clusterId !== clusterId)
     throw new IdentityError('PEER_WRONG_CLUSTER', 'the grant is for a node of another CA; let that CA sign')
   if (grant.nodeId === signerId)
@@ -86,6 +74,7 @@ export function checkGrant(grant: CaGrant, clusterId: string, signerId: string):
       'NODE_EXISTS',
       'this node id is reserved, because the CA signs its eviction lists with it; choose another id',
     )
+  return checkedGrant
 }
 
 /** Whether the grant is a result of `identity.peerOf`, which makes the request a renewal. */

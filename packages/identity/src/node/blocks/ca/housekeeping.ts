@@ -1,13 +1,15 @@
-// The events that the CA adds to each commit by itself. They store the trusted time, drop expired evictions, and end a
-// root rotation that waits for nobody.
+// The events that the CA adds to each commit by itself. They store the trusted time and the settings, drop expired
+// evictions, and end a root rotation that waits for nobody.
 //
 // The book is the CA's record of the evictions that its lists still name. The lead is the amount by which the clock is
 // ahead of the trusted time. A stored lead is shortened here as soon as the clock is set back, because new entries of
 // the book then have that earlier time.
 
+import type { BlockState } from '@leastwise/base/node'
 import { evictionBook, evictionsIn, MAX_EVICTIONS } from '../../../eviction/eviction-book.ts'
 import { type CaEvent, type CaState, type CaTimes, evolveCa, isNeedless } from './ca-events.ts'
 import { decideRotationEnd } from './ca-rotation.ts'
+import { type CaSettings, unstoredSettings } from './ca-settings.ts'
 import { decideShorterLead, decideStoredTime, STORE_TIME_EVERY_MS } from './ca-time.ts'
 
 /** Returns the events of one commit, or throws to refuse it. It runs again if another process has written first. */
@@ -34,14 +36,46 @@ function createCleanup(): Decide {
   }
 }
 
+interface KeptSettings {
+  /** Names the settings that this process was given. */
+  readonly want: (settings: Partial<CaSettings>) => void
+  readonly decide: (state: CaState) => readonly CaEvent[]
+}
+
+/**
+ * Stores the given settings once, so that two processes with different options do not take turns. Afterwards it stores
+ * only a value that has vanished, as in a snapshot of release 0.16.
+ */
+export function keepSettings(storage: Pick<BlockState<CaState, CaEvent>, 'listen' | 'state'>): KeptSettings {
+  let pendingSettings: Partial<CaSettings> = {}
+  let seenSettings = storage.state().settings
+  const noteStored = (): void => {
+    const { settings } = storage.state()
+    seenSettings = { ...seenSettings, ...settings }
+    pendingSettings = unstoredSettings(settings, pendingSettings) ?? {}
+  }
+  storage.listen(noteStored)
+  return {
+    want: (settings) => {
+      pendingSettings = settings
+      noteStored()
+    },
+    decide: ({ settings }) => {
+      const changes = unstoredSettings(settings, { ...seenSettings, ...settings, ...pendingSettings })
+      return changes === null ? [] : [{ type: 'counters-raised', ...changes }]
+    },
+  }
+}
+
 /** Returns a function that adds the due housekeeping to a decision. `openedAt` is the start time of this CA. */
 export function createHousekeeping(
   openedAt: number,
   readTimes: () => CaTimes,
+  decideSettings: KeptSettings['decide'] = () => [],
 ): (decide: Decide) => (state: CaState) => readonly CaEvent[] {
   const decideCleanup = createCleanup()
   const decideChores: Decide = (state, times) => {
-    const events: CaEvent[] = []
+    const events = [...decideSettings(state)]
     // A restored state has lower numbers than the lists that machines have seen. So each start raises the numbers to
     // its time in milliseconds, which is above all earlier ones.
     if (state.listNumber < openedAt) events.push({ type: 'counters-raised', listNumber: openedAt })

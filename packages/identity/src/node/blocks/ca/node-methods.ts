@@ -1,10 +1,11 @@
 // `ca.evict`, `ca.setRole` and the lists of nodes. Each call reads the newest state of all processes, and a change is
 // stored before its promise resolves. The rules themselves are in `ca-nodes.ts`.
 
+import { checkArgument } from '@leastwise/base'
 import type { Emit } from '@leastwise/base/node'
 import type { NodeId } from '../../../certificate/node-identity.ts'
 import { evictionsIn } from '../../../eviction/eviction-book.ts'
-import { checkNodeId, checkRole } from '../../../helpers/argument-checks.ts'
+import { NODE_ID, ROLE } from '../../../helpers/rules.ts'
 import { nodeOf } from '../../../membership/membership-state.ts'
 import type { CaEvent } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
@@ -17,7 +18,7 @@ type NodeMethods = Pick<OpenCa, 'evict' | 'evictedNodes' | 'node' | 'nodes' | 's
 export function createNodeMethods(log: CaLog, lifetimeMs: number, emit: Emit | undefined): NodeMethods {
   return {
     evict: async (nodeId) => {
-      checkNodeId('nodeId', nodeId)
+      checkArgument('ca.evict', 'nodeId', nodeId, NODE_ID)
       let decision: ReturnType<typeof decideEviction> = { events: [], revoked: 0 }
       await log.commit((state, times) => {
         decision = decideEviction(state, nodeId as NodeId, times, lifetimeMs)
@@ -28,8 +29,8 @@ export function createNodeMethods(log: CaLog, lifetimeMs: number, emit: Emit | u
       return { revoked: decision.revoked }
     },
     setRole: async (nodeId, role) => {
-      checkNodeId('nodeId', nodeId)
-      checkRole('role', role)
+      checkArgument('ca.setRole', 'nodeId', nodeId, NODE_ID)
+      checkArgument('ca.setRole', 'role', role, ROLE)
       let events: readonly CaEvent[] = []
       await log.commit((state, times) => {
         events = decideRole(state, nodeId as NodeId, role, times)
@@ -47,7 +48,7 @@ export function createNodeMethods(log: CaLog, lifetimeMs: number, emit: Emit | u
       return nodeEvictions.map(({ nodeId, at }) => ({ nodeId, evictedAt: at }))
     },
     node: async (nodeId) => {
-      checkNodeId('nodeId', nodeId)
+      checkArgument('ca.node', 'nodeId', nodeId, NODE_ID)
       const state = await log.sync()
       return describeNode(state, nodeOf(state.members, nodeId), log.times())
     },

@@ -2,13 +2,14 @@
 // library, and only if the application has allowed RSA. The caller verifies the signature.
 
 import { webcrypto } from 'node:crypto'
-import { checkOption } from '@leastwise/base'
+import { checkArgument } from '@leastwise/base'
 import { readDocument } from '../../../certificate/document.ts'
 import { encodeOid } from '../../../der/writer.ts'
 import { IdentityError } from '../../../errors.ts'
+import { X509_INPUT } from '../../../helpers/rules.ts'
 import { isX509Input } from '../../../pem/pem-file.ts'
 import { agreeingCsr, CSR_DOCUMENT, type Csr, parseCsr } from '../../../request/csr.ts'
-import { readPem, TYPES, type X509Input } from '../given-files.ts'
+import { readPem, type X509Input } from '../given-files.ts'
 import { hasHostName } from './requested-hosts.ts'
 
 /** The bytes with which the identifier of each RSA key and RSA signature begins (RFC 8017 appendix C). */
@@ -66,7 +67,7 @@ export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loa
   if (parsedRequests.has(csr as Csr)) return csr as Csr
   const input = requestIn(csr)
   // The error describes the whole object, and not its field `der`.
-  checkOption('ca.sign', 'csr', isX509Input(input) ? input : csr, 'PEM, DER or an object of @peculiar/x509', TYPES)
+  checkArgument('ca.sign', 'csr', isX509Input(input) ? input : csr, X509_INPUT)
   const pem = readPem('certificate request', input, 'csr')
   try {
     // If the application has passed a parsed request, `agreeingCsr` refuses one whose fields contradict its bytes.

@@ -2,23 +2,17 @@
 // file decides when it has expired, so that `openSecrets` can release its grants without an eviction.
 // The zone makes a node temporary. It is in each certificate, so neither a restore nor an older release loses it.
 
-import { checkOptions, OPTION_TYPES } from '@leastwise/base'
 import type { ListWatch } from '@leastwise/base/node'
 import type { NodeId } from '../../../certificate/node-identity.ts'
-import { checkZone } from '../../../helpers/argument-checks.ts'
 import { nodeOf } from '../../../membership/membership-state.ts'
 import type { NodeRecord } from '../../../membership/node-record.ts'
 import type { CaState } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import { zoneOf } from './ca-nodes.ts'
-import type { CaOptions } from './ca-types.ts'
-import { checkLifetime } from './grant.ts'
+import type { CaSettings } from './ca-settings.ts'
 
-const DEFAULT_LIFETIME_MS = 3_600_000
 /** A node that has asked for a certificate within this time is alive, although the issuer gives it none. */
 const ALIVE_MS = 60_000
-const TYPES = /* @__PURE__ */ (() => ({ ...OPTION_TYPES, 'a list of zones': Array.isArray }))()
-const OPTIONS = { zones: 'a list of zones', lifetimeMs: 'a whole number?' } as const
 
 /** The zones of temporary nodes, and the longest lifetime of a worker's certificate in them. */
 export interface TemporaryZones {
@@ -31,13 +25,11 @@ export interface TemporaryZones {
   readonly askedAt: WeakMap<NodeRecord, number>
 }
 
-/** Checks the option `temporary`. */
-export function readTemporary({ temporary = { zones: [] } }: Pick<CaOptions, 'temporary'>): TemporaryZones {
-  const { zones, lifetimeMs = DEFAULT_LIFETIME_MS } = checkOptions('openCa: temporary', temporary, OPTIONS, TYPES)
-  checkLifetime(lifetimeMs)
-  for (const zone of zones) checkZone('temporary.zones', zone)
-  return { zones: new Set(zones), lifetimeMs, askedAt: new WeakMap() }
-}
+export const createTemporaryZones = ({ zones, lifetimeMs }: CaSettings['temporary']): TemporaryZones => ({
+  zones: new Set(zones),
+  lifetimeMs,
+  askedAt: new WeakMap(),
+})
 
 /**
  * Notes that a node waits for the issuer. A temporary node loses its tasks when its certificate expires, and a slow

@@ -3,7 +3,7 @@
 //
 // The identity also has its own certificate as a node. "Renewing the node" means a renewal of that one.
 
-import { awaitUnlessAborted, checkOption, createDeadline, equalBytes, errorCodeOf, OPTION_TYPES } from '@leastwise/base'
+import { awaitUnlessAborted, checkArgument, createDeadline, equalBytes, errorCodeOf, FUNCTION } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { isWithin, type Validity } from '../../../certificate/validity.ts'
 import { IdentityError } from '../../../errors.ts'
@@ -173,7 +173,7 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
     },
     watch: async (ask, listener) => {
       closed.throwIfAborted()
-      checkOption('identity.watchHostCertificate', 'listener', listener, 'a function', OPTION_TYPES)
+      checkArgument('identity.watchHostCertificate', 'listener', listener, FUNCTION)
       if (isWatched)
         throw new TypeError('identity.watchHostCertificate has a listener already; update each server there')
       isWatched = true

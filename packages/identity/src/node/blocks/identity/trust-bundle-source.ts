@@ -3,18 +3,19 @@
 
 import {
   awaitUnlessAborted,
-  checkOption,
+  checkArgument,
   decodeJoinToken,
   equalBytes,
   errorCodeOf,
   findCredential,
   pemSpellings,
+  STRING_OR_BYTES,
 } from '@leastwise/base'
 import { sendHttpRequest, systemDigest } from '@leastwise/base/node'
 import { IdentityError } from '../../../errors.ts'
 import { MAX_TRUST_BUNDLE_BYTES } from '../../../verifying/trust-bundle.ts'
 import { patientConnect } from '../../tls/tls-options.ts'
-import { readPem, TYPES } from '../given-files.ts'
+import { readPem } from '../given-files.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
 
 type Source = NonNullable<JoiningIdentityOptions['trustBundle']>
@@ -23,7 +24,7 @@ const URL_PATTERN = /^\s*[a-z][a-z0-9+.-]*:\/\//i
 
 /** Whether the option `trustBundle` is the bundle itself, and not a URL or a function. */
 export const isBundleGiven = (source: unknown): source is string | Uint8Array =>
-  TYPES['a string or bytes'](source) && !(typeof source === 'string' && URL_PATTERN.test(source))
+  STRING_OR_BYTES.test(source) && !(typeof source === 'string' && URL_PATTERN.test(source))
 
 const unavailable = (url: URL, problem: string, cause?: unknown): IdentityError =>
   new IdentityError(
@@ -48,7 +49,7 @@ async function load(source: Source, signal: AbortSignal): Promise<string | Uint8
   if (isBundleGiven(source)) return source
   if (typeof source === 'function') {
     const bundle = await awaitUnlessAborted(Promise.resolve(source({ signal })), signal)
-    checkOption('openIdentity', 'the result of trustBundle', bundle, 'a string or bytes', TYPES)
+    checkArgument('openIdentity', 'the result of trustBundle', bundle, STRING_OR_BYTES)
     return bundle
   }
   const url = URL.canParse(String(source)) ? new URL(String(source)) : null

@@ -72,6 +72,6 @@ export async function openWithCa(
     renew: sign,
     onPeer: (peer) => void warnIfUnrecorded(peer),
     // It refuses the nodes whose eviction this server has seen, but a restored CA has forgotten.
-    checkNotLost: await openSeenEvictions(block, ca),
+    ...(await openSeenEvictions(block, ca)),
   })
 }

@@ -2,14 +2,23 @@
 
 import { type Clock, saysEvicted } from '@leastwise/base'
 import { evictedNode } from '../../../membership/known-node.ts'
+import type { IdentityEvictions } from '../identity/identity-evictions.ts'
 import type { Identity } from '../identity/identity-types.ts'
 import { askFor } from '../protocol/ask-for.ts'
 import { followEvictions } from '../protocol/follow-evictions.ts'
-import type { Message } from '../protocol/messages.ts'
+import { type Message, parseMessage } from '../protocol/messages.ts'
 import { type Server, sendMessage } from '../protocol/send-message.ts'
 import type { AskServers } from '../protocol/server-list.ts'
 import type { IdentityRequestOptions } from '../request-types.ts'
 import type { Upstream } from './upstream.ts'
+
+/** Refuses the nodes whose lost eviction a response names. That happens before the caller applies its list. */
+async function followNamedLosses(identity: Identity, evictions: IdentityEvictions, response: Message): Promise<void> {
+  const { lost, evictions: list } = response
+  await evictions.namedLosses?.take(lost, async () => {
+    if (typeof list === 'string') await identity.updateEvictions(list)
+  })
+}
 
 /**
  * @param onList - Is called after each attempt to fetch the evictions, and when the fetching ends. The opening of the
@@ -31,12 +40,17 @@ export function upstreamAt(servers: AskServers, clock: Clock, onList: () => void
   }
   return {
     saysEvicted: () => isEvicted,
-    askSecrets: async (identity, message, signal, options) =>
-      await asMember(
+    askSecrets: async (identity, evictions, message, signal, options) => {
+      const text = await asMember(
         identity,
         signal,
         async (server, via) => await sendMessage(server, 'secrets', { ...message }, { ...options, ...via }),
-      ),
+      )
+      // The response may be huge, so it is parsed here only if it can change the named nodes.
+      const mayChangeLosses = evictions.namedLosses?.isEmpty() === false || text.includes('"lost":')
+      if (mayChangeLosses) await followNamedLosses(identity, evictions, parseMessage(text) ?? {})
+      return text
+    },
     hostRoute: (identity) => async (csr, signal) => {
       // During an outage, the caller falls back on its stored host certificate. A node that knows of its eviction must
       // not do that, so it gets a refusal here without a request.
@@ -56,6 +70,7 @@ export function upstreamAt(servers: AskServers, clock: Clock, onList: () => void
           // Each response has the field `held`, the server's name for the current version of the list.
           return await askFor('held', server, 'evictions', message, via)
         })
+        await followNamedLosses(identity, evictions, response)
         return response
       }
       // `followEvictions` calls this when the eviction list has expired. Later requests then go to the next server.

@@ -1,6 +1,6 @@
 // Gets a join token from a function of the application. A function that hangs or returns no token fails the attempt.
 
-import { awaitUnlessAborted, type Clock, checkOption, decodeText, OPTION_TYPES } from '@leastwise/base'
+import { awaitUnlessAborted, type Clock, checkArgument, decodeText, STRING_OR_BYTES } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
 import { createRequestDeadline } from '../credentials.ts'
 import type { FetchToken } from '../identity/identity-types.ts'
@@ -13,7 +13,7 @@ export async function fetchToken(token: FetchToken, stopped: AbortSignal | undef
   const { signal } = deadline
   signal.throwIfAborted()
   const fetchedToken = await awaitUnlessAborted(Promise.resolve(token({ signal })), signal)
-  checkOption('openIdentity', 'the result of token', fetchedToken, 'a string or bytes', OPTION_TYPES)
+  checkArgument('openIdentity', 'the result of token', fetchedToken, STRING_OR_BYTES)
   const untrimmedText = typeof fetchedToken === 'string' ? fetchedToken : decodeText(fetchedToken)
   const text = untrimmedText.trim()
   if (text === '')

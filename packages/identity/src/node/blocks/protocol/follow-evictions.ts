@@ -26,7 +26,7 @@ const QUIET_CODES = /^(?:EVICTION_LIST_ROLLED_BACK|IDENTITY_EXPIRED|NODE_EVICTED
 
 interface FollowParts {
   readonly identity: Pick<Identity, 'isEvicted' | 'renewNow' | 'updateEvictions'>
-  readonly evictions: Pick<IdentityEvictions, 'held' | 'listedAt' | 'lost'>
+  readonly evictions: Pick<IdentityEvictions, 'held' | 'listedAt' | 'lost' | 'namedLosses'>
   readonly clock: Clock
   /** Calls the route `evictions`. */
   readonly ask: (message: Message, signal: AbortSignal) => Promise<Message>
@@ -74,7 +74,9 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
       // The responses of `receiveSecrets` bring lists too. If one has come recently, this request is not needed.
       const isListDue = Math.abs(clock.now() - listedAt()) >= LIST_PAUSE_MS / 2
       const hasUnreportedLoss = lost.ids().join() !== reportedIds
-      if (isListDue || hasUnreportedLoss) await fetchList()
+      // Only a server's response ends such a refusal, and the secrets may come over the application's own transport.
+      const refusesNamedNodes = parts.evictions.namedLosses?.isEmpty() === false
+      if (isListDue || hasUnreportedLoss || refusesNamedNodes) await fetchList()
       backoff.reset()
     } catch (error) {
       signal.throwIfAborted()

@@ -1,0 +1,51 @@
+// A server names the evictions that its CA has lost in a restore, in the field `lost` of its responses. The worker
+// refuses those nodes until a response omits them. The server's note may be wrong, and is not signed by the CA, so the
+// worker stores nothing of it.
+
+import type { HeldEvictions } from '../../../eviction/held-evictions.ts'
+import { type CheckNotLost, lostEvictionRefusal } from './seen-evictions.ts'
+
+export interface NamedLosses {
+  readonly checkNotLost: CheckNotLost
+  readonly isEmpty: () => boolean
+  /**
+   * Takes the field `lost` of a response.
+   *
+   * @param applyList - Applies the list of that response. An omitted node stays refused until this has succeeded,
+   *   because the list has the eviction that the operator has repeated.
+   */
+  readonly take: (lost: unknown, applyList: () => Promise<void>) => Promise<void>
+}
+
+export function trackNamedLosses(
+  ownId: string,
+  evictions: Pick<HeldEvictions, 'recheck' | 'view'>,
+  now: () => number,
+): NamedLosses {
+  let refusedIds: ReadonlySet<unknown> = new Set()
+  return {
+    isEmpty: () => refusedIds.size === 0,
+    checkNotLost: ({ nodeId, role }) => {
+      // An evicted server could otherwise keep this worker for ever, by naming all other servers.
+      const isNeededForList = role === 'manager' && now() > evictions.view.validUntil
+      if (refusedIds.has(nodeId) && !isNeededForList)
+        throw lostEvictionRefusal(
+          `the server has seen the eviction of ${nodeId}, which its CA lacks; follow the server's warning LEASTWISE_CA_RESTORED`,
+        )
+    },
+    take: async (lost, applyList) => {
+      const namedIds = new Set<unknown>(Array.isArray(lost) ? lost : [])
+      namedIds.delete(ownId)
+      const formerCount = refusedIds.size
+      refusedIds = new Set([...refusedIds, ...namedIds])
+      if (refusedIds.size > formerCount) evictions.recheck()
+      if (refusedIds.size === namedIds.size) return
+      try {
+        await applyList()
+        refusedIds = namedIds
+      } catch {
+        // The caller applies the list too, and reports this error.
+      }
+    },
+  }
+}
