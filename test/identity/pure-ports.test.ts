@@ -68,6 +68,7 @@ describe('a function as now', () => {
     })
     expect(identity.renewalDelay(leaf, trust.now, 0.9)).toBe(0)
     await expect(identity.verifyPeer([leaf], trust)).rejects.toMatchObject({ code: 'PEER_EXPIRED' })
+    expect(() => identity.verifyPeerSync([leaf], trust)).toThrowCode('PEER_EXPIRED')
     const renewed = await identity.issueCertificate(ca, csr, grant, trust)
     expect((await identity.verifyPeer([renewed], trust)).role).toBe('manager')
   })
@@ -87,7 +88,7 @@ describe('a function as now', () => {
       () => identity.trustedTime(0, now),
       () => identity.issuingPartsOf(state, now),
       () => identity.isOverlong(state, { lifetimeMs: HOUR, now }),
-      () => identity.verifyPeerSync([leaf], { ...trust, now }),
+      () => identity.verifyOperator([leaf], { ...trust, now }),
     ])
       expect(call).toThrow(/\bnow\b/)
     await expect(

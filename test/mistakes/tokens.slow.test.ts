@@ -13,8 +13,9 @@ import { decision } from './support/decision.ts'
 import { IN_SECONDS } from './support/reasons.ts'
 
 const { initial, decide, evolve } = tokenRegistry
-const joining = { now, random, digest, trustBundle: root.pem, csr: worker.csr }
-const { token, id, events } = mintJoinToken(initial, { role: 'worker' }, joining)
+const minting = { now, random, digest, trustBundle: root.pem }
+const joining = { ...minting, csr: worker.csr }
+const { token, id, events } = mintJoinToken(initial, { role: 'worker' }, minting)
 const minted = events[0] as TokenEvent & { type: 'token-minted' }
 const live = evolve(initial, minted)
 const used = redeemJoinToken(live, token, { ...joining, csr: manager.csr }).events[0]!
@@ -46,7 +47,7 @@ decision('findToken finds no expired token', {
 decision('mintJoinToken makes no token that outlives its terms', {
   bad: { role: 'worker' as const, lifetimeMs: 1000 },
   good: { lifetimeMs: HOUR_MS },
-  run: (terms) => mintJoinToken(initial, terms, joining).expiresAt !== now + 1000,
+  run: (terms) => mintJoinToken(initial, terms, minting).expiresAt !== now + 1000,
   accepts: { 'lifetimeMs: omitted, undefined': 'optional' },
 })
 
@@ -72,7 +73,7 @@ for (const event of [used, revoked])
     nested: ['event'],
   })
 
-const next = mintJoinToken(initial, { role: 'worker' }, joining).events[0] as typeof minted
+const next = mintJoinToken(initial, { role: 'worker' }, minting).events[0] as typeof minted
 
 for (const overlapMs of [0, 1000]) {
   const terms = { id: next.id, secretHash: next.secretHash, ttlMs: HOUR_MS, maxUses: 1 }

@@ -71,7 +71,7 @@ describe('openJoinTokens', () => {
     const tokens = await open()
     const { token } = await tokens.create({ role: 'worker' })
     for (const csr of ['', new Uint8Array(0)])
-      await expect(tokens.redeem(token, { csr })).rejects.toThrow('csr is empty')
+      await expect(tokens.redeem(token, { csr })).rejects.toThrow(/csr must be .* certificate request/)
     expect(tokens.list()).toMatchObject([{ state: 'live', uses: 0 }])
   })
 

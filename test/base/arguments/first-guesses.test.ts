@@ -2,14 +2,11 @@ import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import * as identity from '@leastwise/identity'
 import * as node from '@leastwise/identity/node'
 import { openEnvelope } from '@leastwise/raftlog'
+import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import * as secrets from '@leastwise/secrets'
 import { chooseTmpfs } from '@leastwise/secrets/node'
 import * as tokens from '@leastwise/tokens'
-import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { warned } from '../../../packages/base/src/arguments/unchecked.ts'
-
-// Test files share a process, which gives each of these warnings only once.
-beforeEach(() => warned.clear())
+import { expect, it } from 'vitest'
 
 const ports = node.systemPorts
 const signer = node.createNodeKey()
@@ -23,12 +20,13 @@ const grant = { clusterId, nodeId: clusterId, role: 'worker', lifetimeMs: 3_600_
 const cluster = { ...ports, clusterId, roots: [certificate], trustBundle: pem }
 const plan = secrets.planDelivery('web', [{ secretId: 'db', target: 'password' }], null)
 const { initial } = tokens.tokenRegistry
+const keys = { load: () => null, save: () => undefined }
 const log = { clusterId, logId: 'log' }
 const explicitCurve = generateKeyPairSync('ec', { namedCurve: 'P-256', paramEncoding: 'explicit' }).privateKey
 
 const GUESSES: readonly (readonly [string, string, (...given: never[]) => unknown, ...unknown[]])[] = [
   ['a key file as the signer of a CA', 'openSigner', identity.openAuthority, { certificate, signer: key }, ports],
-  ['a CA with cert', 'certificate must be PEM', identity.openAuthority, { cert: pem, signer }, ports],
+  ['a CA with cert', 'it has certificate', identity.openAuthority, { cert: pem, signer }, ports],
   ['a CA without ports', 'systemPorts', identity.openAuthority, { certificate, signer }],
   ['a key file for a root', 'openSigner', identity.selfSignedRoot, key, ports],
   ['a root without ports', 'systemPorts', identity.selfSignedRoot, signer],
@@ -55,6 +53,8 @@ const GUESSES: readonly (readonly [string, string, (...given: never[]) => unknow
   ['PEM in a chain to format', 'parseCertificate', identity.formatCertificateChain, [pem]],
   ['a request as a socket', 'request.socket', node.peerOf, { socket: {} }, cluster],
   ['the option names of node:tls', 'privateKey', node.serverContextOptions, { key, cert: pem, ca: pem }],
+  ['a path as the trust bundle', 'the content of its PEM file', node.anonymousContextOptions, 'ca.crt'],
+  ['TLS without a chain', 'certificateChain', node.serverContextOptions, { privateKey: key, trustBundle: pem }],
   ['an id without randomness', 'systemRandom', tokens.createId],
   ['minting without a state', 'tokenRegistry.initial', tokens.mintJoinToken, tokens.tokenRegistry, {}, cluster],
   ['redeeming without a state', 'tokenRegistry.initial', tokens.redeemJoinToken, [], '', cluster],
@@ -83,8 +83,8 @@ const GUESSES: readonly (readonly [string, string, (...given: never[]) => unknow
   ['a path as the root of a token', 'root.pem', tokens.mintJoinToken, initial, {}, { ...ports, trustBundle: 'ca.crt' }],
   ['redeeming with the token first', '(registry, token, options)', tokens.redeemJoinToken, 'token', initial],
   ['a path as the keys of an envelope', 'fileKeyStore', openEnvelope, { ...log, keys: 'keys' }],
-  ['an envelope without a suite', 'nodeCipherSuite', openEnvelope, { ...log, keys: {} }],
-  ['an envelope without randomness', 'systemRandom', openEnvelope, { ...log, keys: {}, suite: {} }],
+  ['an envelope without a suite', 'nodeCipherSuite', openEnvelope, { ...log, keys }],
+  ['an envelope without randomness', 'systemRandom', openEnvelope, { ...log, keys, suite: nodeCipherSuite }],
   ['one object for a plan', '(taskId, references, consumer)', secrets.planDelivery, { taskId: 'web' }],
   ['the files of a block as references', '[{ secretId, target }]', secrets.planDelivery, 'web', { a: 'db' }, null],
   ['a delivery with the plan first', '(mount, plan, reader)', secrets.deliver, plan, '/dev/shm'],
@@ -94,31 +94,3 @@ for (const [guess, remedy, call, ...given] of GUESSES)
   it(`the error for ${guess} says "${remedy}"`, async () => {
     await expect(async () => await call(...(given as never[]))).rejects.toThrow(remedy)
   })
-
-it('the TLS options warn of a path as the trust bundle, and of a missing chain', () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
-  node.anonymousContextOptions('ca.crt')
-  node.serverContextOptions({ privateKey: key, trustBundle: pem } as never)
-  expect(warn.mock.calls.map(([message]) => String(message).split(' ')[0])).toEqual(['trustBundle', 'certificateChain'])
-})
-
-it('selfSignedRoot warns of a lifetime in a third argument', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
-  await Reflect.apply(identity.selfSignedRoot, null, [signer, ports, { lifetimeMs: 3_600_000 }])
-  expect(warn.mock.calls[0]?.[0]).toContain('third argument')
-})
-
-it('issueCertificate warns of a node id with only digits, which peers refuse', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
-  const leaf = await identity.issueCertificate(
-    ca,
-    csr,
-    { ...grant, role: 'worker', nodeId: '7'.padStart(25, '0') },
-    ports,
-  )
-  await expect(identity.verifyPeer([leaf], cluster)).rejects.toThrow('alternative name')
-  expect(warn.mock.calls[0]?.[0]).toContain('createId')
-})

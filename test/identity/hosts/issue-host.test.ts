@@ -12,7 +12,6 @@ import {
 } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { testCluster, testNodeId } from '../../support/test-authority.ts'
-import { collectWarnings } from '../../support/warnings.ts'
 import { wrong } from '../blocks/support.ts'
 import { NOW } from '../support/external-support.ts'
 import { OPENSSL, SERVER } from '../support/forge.ts'
@@ -117,13 +116,10 @@ describe('issueHostCertificate', () => {
     await expect(verifyPeer([issued], trust)).rejects.toThrowCode('PEER_PROFILE_INVALID')
   })
 
-  it('warns once of a root without a key usage', async () => {
-    const warnings = collectWarnings()
-    await issue([HOST])
-    expect(warnings()).toEqual([])
+  it('issues under a root without a key usage, which most clients accept', async () => {
     const issuer = await openAuthority(await forgedCa(1, { lacks: '2.5.29.15' }), systemPorts)
-    for (const now of [NOW, NOW + 1]) await issueHostCertificate(issuer, csr, grant, { ...systemPorts, now })
-    expect(warnings()).toEqual([expect.stringContaining('has no key usage')])
+    const issued = await issueHostCertificate(issuer, csr, grant, { ...systemPorts, now: NOW })
+    expect(issued.dnsNames).toEqual(grant.hosts)
   })
 
   it('gives a certificate that is no node, no operator and no task, although their root has signed it', async () => {
@@ -138,14 +134,8 @@ describe('issueHostCertificate', () => {
   })
 })
 
-it.each(['hosts', 'dnsNames'])('issueCertificate warns once that it ignores %s in a grant', async (field) => {
-  const warnings = collectWarnings()
-  const terms = { clusterId, nodeId, role: 'worker', lifetimeMs: grant.lifetimeMs } as const
-  await issueCertificate(authority, csr, terms, systemPorts)
-  expect(warnings()).toEqual([])
-  for (const name of [HOST, 'db.internal']) {
-    const { dnsNames } = await issueCertificate(authority, csr, { ...terms, [field]: [name] }, systemPorts)
-    expect(dnsNames).toEqual(['swarm-worker', nodeId])
-  }
-  expect(warnings()).toEqual([expect.stringMatching(`ignores ${field}; .* issueHostCertificate`)])
+it.each(['hosts', 'dnsNames'])('issueCertificate certifies no %s of a grant', async (field) => {
+  const terms = { clusterId, nodeId, role: 'worker', lifetimeMs: grant.lifetimeMs, [field]: [HOST] } as const
+  const { dnsNames } = await issueCertificate(authority, csr, terms, systemPorts)
+  expect(dnsNames).toEqual(['swarm-worker', nodeId])
 })

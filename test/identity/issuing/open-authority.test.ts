@@ -43,7 +43,7 @@ describe('openAuthority', () => {
 
   it('says that the bytes of a key are no signer', async () => {
     const parts = { certificate: old.root, signer: old.rootKey as unknown as Signer }
-    await expect(openAuthority(parts, { verifier })).rejects.toThrow(/^signer must be/)
+    await expect(openAuthority(parts, { verifier })).rejects.toThrow(/^openAuthority: signer must be/)
   })
 
   it('refuses a signer that reports the right public key, but has another private key or key type', async () => {

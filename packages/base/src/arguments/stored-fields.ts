@@ -1,7 +1,6 @@
 // An application's database may return the fields of an event with other types than it was given.
 
 import { tagOf } from '../realms.ts'
-import { parseStoredTime } from './stored-time.ts'
 
 const DECIMAL = /^(?:0|[1-9]\d*)(?:\.\d+)?$/
 const ISO_DATE = /^\d{4}-\d\d-\d\d/
@@ -10,7 +9,7 @@ function numberOf(value: unknown): number {
   if (tagOf(value) === 'Date') return Number(value)
   const text = String(value)
   if (DECIMAL.test(text)) return Number(text)
-  return ISO_DATE.test(text) ? parseStoredTime(text) : Number.NaN
+  return ISO_DATE.test(text) ? Date.parse(text) : Number.NaN
 }
 
 /**

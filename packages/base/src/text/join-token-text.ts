@@ -35,7 +35,10 @@ export function decodeJoinToken(
   Refusal: ErrorClass<'TOKEN_MALFORMED' | 'TOKEN_UNSUPPORTED_VERSION'>,
 ): JoinTokenFields {
   const malformed = (why: string): Error =>
-    new Refusal('TOKEN_MALFORMED', `the join token is malformed: ${why}; copy the whole token as it was printed`)
+    new Refusal(
+      'TOKEN_MALFORMED',
+      `the join token is malformed: ${why}; copy the whole token as it was printed; a file with it must be UTF-8`,
+    )
   if (OTHER_VERSION.test(text))
     throw new Refusal('TOKEN_UNSUPPORTED_VERSION', 'the join token has a version other than 1 and 2; update this node')
   const [, fips, digestDigits, secretDigits] = SHAPE.exec(text) ?? []

@@ -17,7 +17,7 @@ export function decodeUnlockKey(
   const malformed = (why: string, more = ''): Error =>
     new Refusal(
       'UNLOCK_KEY_MALFORMED',
-      `the unlock key is malformed: ${why}; copy the whole key as it was printed${more}`,
+      `the unlock key is malformed: ${why}; copy the whole key as it was printed${more}; a file with it must be UTF-8`,
     )
   if (OTHER_VERSION.test(text))
     throw new Refusal(

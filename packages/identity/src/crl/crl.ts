@@ -1,4 +1,4 @@
-import { checkComparableTime, checkNumberType, concatBytes, formatHex } from '@leastwise/base'
+import { concatBytes, formatHex, type Rules, readPureOptions } from '@leastwise/base'
 import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import { AUTHORITY_KEY_ID } from '../certificate/extensions.ts'
 import { explicit, implicit, SEQUENCE } from '../der/tags.ts'
@@ -6,6 +6,7 @@ import { encodeElement, encodeSequence, encodeSigned, encodeTime, encodeUnsigned
 import { IdentityError } from '../errors.ts'
 import type { CertificateEviction, Eviction } from '../eviction/eviction.ts'
 import { checkEviction, REASON_CODES } from '../eviction/eviction-codec.ts'
+import { ANY_NUMBER, MILLISECONDS } from '../helpers/rules.ts'
 import type { Authority } from '../issuing/authority.ts'
 import { encodeExtension } from '../issuing/leaf-profile.ts'
 import { formatPem } from '../pem/pem.ts'
@@ -22,6 +23,12 @@ export interface CrlOptions {
   readonly thisUpdate: number
   /** The time by which the next CRL will be issued, in epoch milliseconds. */
   readonly nextUpdate: number
+}
+
+const CRL_OPTIONS: Rules<CrlOptions> = {
+  number: ANY_NUMBER,
+  thisUpdate: MILLISECONDS,
+  nextUpdate: MILLISECONDS,
 }
 
 /** A certificate revocation list. */
@@ -102,10 +109,7 @@ export async function createCrl(
   options: CrlOptions,
 ): Promise<Crl> {
   const { certificate, signer } = authority
-  const { number, thisUpdate, nextUpdate } = options
-  if (typeof thisUpdate !== 'number') checkComparableTime('thisUpdate', thisUpdate)
-  checkNumberType('nextUpdate', nextUpdate)
-  checkNumberType('number', number)
+  const { number, thisUpdate, nextUpdate } = readPureOptions('createCrl', options, CRL_OPTIONS)
   if (!Number.isSafeInteger(number) || number < 0) throw new RangeError('number must be a whole number')
   if (!(nextUpdate > thisUpdate) || !Number.isFinite(nextUpdate))
     throw new RangeError('nextUpdate must be after thisUpdate')

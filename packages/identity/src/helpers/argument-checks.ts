@@ -5,60 +5,35 @@ import {
   checkOneOf,
   checkShape,
   describeWrongText,
+  type Rule,
   tagOf,
   toBytes,
   wrongArgument,
 } from '@leastwise/base'
-import { isClusterId, isNodeId } from '../certificate/node-identity.ts'
-import { isZone } from '../certificate/zone.ts'
-import { isSpiffeId, isTrustDomain } from '../spiffe/spiffe-id.ts'
+import { CLUSTER_ID, NEW_NODE_ID, NODE_ID, SIGNER, SPIFFE_ID, TRUST_DOMAIN, ZONE } from './rules.ts'
 
 export type Check = (name: string, value: unknown) => void
 
+/** Unlike `checkArgument`, it says what is wrong with a text. `plainLength` is a length that the rule accepts. */
+/* @__NO_SIDE_EFFECTS__ */
 const textCheck =
-  (expected: string, isValid: (text: string) => boolean, plainLength?: number): Check =>
+  ({ expected, test }: Rule, plainLength?: number): Check =>
   (name, value) => {
+    if (test(value)) return
     if (typeof value !== 'string') throw wrongArgument(name, expected, value)
-    if (isValid(value)) return
-    const found = describeWrongText(value, isValid, plainLength)
+    const found = describeWrongText(value, test, plainLength)
     throw new TypeError(`${name} must be ${expected}${found === null ? '' : `, but is ${found}`}`)
   }
 
 export const checkRole: Check = checkNodeRole
-export const checkNodeId: Check = textCheck(
-  'an id of 25 characters of 0-9 and a-z, as createId returns it',
-  isNodeId,
-  25,
-)
-export const checkClusterId: Check = textCheck(
-  'a cluster id of 25 characters of 0-9 and a-z, as createId returns it',
-  isClusterId,
-  25,
-)
-export const checkZone: Check = textCheck(
-  'a zone of up to 40 characters of a-z, 0-9 and inner hyphens, a letter first',
-  isZone,
-)
-export const checkSpiffeId: Check = /* @__PURE__ */ textCheck('a SPIFFE ID, as parseSpiffeId accepts it', isSpiffeId)
-export const checkTrustDomain: Check = /* @__PURE__ */ textCheck(
-  'a trust domain, as parseTrustDomain accepts it',
-  isTrustDomain,
-)
+export const checkNodeId: Check = textCheck(NODE_ID, 25)
+export const checkNewNodeId: Check = textCheck(NEW_NODE_ID, 25)
+export const checkClusterId: Check = textCheck(CLUSTER_ID, 25)
+export const checkZone: Check = textCheck(ZONE)
+export const checkSpiffeId: Check = textCheck(SPIFFE_ID)
+export const checkTrustDomain: Check = textCheck(TRUST_DOMAIN)
 
-export const checkSigner = (signer: unknown): void =>
-  checkShape(
-    'signer',
-    signer,
-    'sign',
-    'openSigner(privateKey) or openSigner(pair.privateKey) from leastwise/identity/node, or another Signer',
-  )
-
-/** Checks that the options of a pure call have each of these ports. */
-export function checkHasPorts(options: unknown, ...ports: readonly ('digest' | 'now' | 'random' | 'verifier')[]): void {
-  for (const port of ports)
-    if ((options as Readonly<Record<string, unknown>> | undefined)?.[port] === undefined)
-      throw new TypeError(`${port} must be in the options; give { ...systemPorts } from leastwise/identity/node`)
-}
+export const checkSigner = (signer: unknown): void => checkShape('signer', signer, 'sign', SIGNER.expected)
 
 /** Returns a check that accepts `undefined`, and passes any other value to `check`. */
 export const optional =

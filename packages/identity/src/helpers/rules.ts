@@ -1,6 +1,6 @@
 // The rules of `readOptions` for the values that several calls of this package take.
 
-import { having, isBytes, isZoneName, numberRule, type Rule, textRule } from '@leastwise/base'
+import { having, isBytes, isZoneName, numberRule, type Rule, tagOf, textRule } from '@leastwise/base'
 import { isClusterId, isNodeId } from '../certificate/node-identity.ts'
 import { isX509Input } from '../pem/pem-file.ts'
 import { isSpiffeId, isTrustDomain } from '../spiffe/spiffe-id.ts'
@@ -38,6 +38,28 @@ export const SIGNER: Rule = having(
 
 /** A duration whose range the call checks itself, with a `RangeError` or a coded error. */
 export const MILLISECONDS: Rule = numberRule('a number of milliseconds', () => true)
+
+/** A number whose range the call checks itself. */
+export const ANY_NUMBER: Rule = numberRule('a number', () => true)
+
+/** A time that the call only compares. So a `Date` gives the right result too. */
+export const TIME: Rule = {
+  expected: 'a number of milliseconds since 1970',
+  test: (time) => Number.isFinite(tagOf(time) === 'Date' ? Number(time) : time),
+}
+
+/** The time of a new certificate. The call refuses a number that is not finite, as it does a wrong lifetime. */
+export const ISSUING_TIME: Rule = {
+  expected: 'a number of milliseconds since 1970, or a function that returns one',
+  test: (now) => typeof now === 'number' || typeof now === 'function',
+}
+
+export const SIGNAL: Rule = having('aborted', 'an AbortSignal')
+export const CLOCK: Rule = having('now', 'a Clock, such as systemClock')
+export const CERTIFICATE: Rule = having('der', 'a result of parseCertificate')
+
+/** A list whose items the call checks itself. */
+export const LIST: Rule = { expected: 'an array', test: (value) => Array.isArray(value) }
 
 /** A certificate or a request that is not parsed yet. */
 export const X509_INPUT: Rule = { expected: 'PEM, DER or an object of @peculiar/x509', test: isX509Input }

@@ -1,4 +1,4 @@
-import { equalBytes } from '@leastwise/base'
+import { equalBytes, isVerified } from '@leastwise/base'
 import { signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import { IdentityError } from '../errors.ts'
 import type { KeyType } from '../key-types.ts'
@@ -27,7 +27,7 @@ export function verifyingSigner(signer: Signer, verifier: SignatureVerifier): Si
     ...key,
     sign: async (data) => {
       const signature = await signer.sign(data)
-      if (!(await verifier.verify(key, signatureAlgorithmOf(key.keyType), data, signature)))
+      if (!isVerified(await verifier.verify(key, signatureAlgorithmOf(key.keyType), data, signature)))
         throw invalidSignature(key.keyType)
       return signature
     },

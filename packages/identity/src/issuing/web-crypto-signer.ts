@@ -1,4 +1,4 @@
-import { tagOf, toBytes } from '@leastwise/base'
+import { ANYTHING, having, type Rules, readOptions, tagOf, toBytes } from '@leastwise/base'
 import { SCALAR_BYTES, skipPublicKey } from '../certificate/algorithms.ts'
 import { encodeEcdsaSignature } from '../certificate/ecdsa-signature.ts'
 import { finish, openDer } from '../der/reader.ts'
@@ -26,6 +26,12 @@ export interface WebCryptoSignerParts<Key> {
   readonly privateKey: Key
   /** The public key as DER SubjectPublicKeyInfo, as `exportKey('spki', publicKey)` returns it. */
   readonly publicKey: Uint8Array
+}
+
+const SIGNER_PARTS: Rules<WebCryptoSignerParts<unknown>> = {
+  subtle: having('sign', 'crypto.subtle, or an object with its method sign'),
+  privateKey: ANYTHING,
+  publicKey: ANYTHING,
 }
 
 const ALGORITHMS: Readonly<Record<KeyType, SubtleSigningAlgorithm>> = {
@@ -83,7 +89,8 @@ function signatureOf(keyType: KeyType, raw: Uint8Array<ArrayBuffer>): Uint8Array
  * assert.deepEqual((await createCsr(signer)).publicKey, publicKey) // signed by a key that cannot be exported
  * ```
  */
-export function webCryptoSigner<Key>({ subtle, privateKey, publicKey }: WebCryptoSignerParts<Key>): Signer {
+export function webCryptoSigner<Key>(parts: WebCryptoSignerParts<Key>): Signer {
+  const { subtle, privateKey, publicKey } = readOptions('webCryptoSigner', parts, SIGNER_PARTS)
   if (tagOf(Object(publicKey) as object) === 'CryptoKey')
     throw new TypeError(
       "publicKey must be a Uint8Array; give { subtle, privateKey, publicKey: new Uint8Array(await subtle.exportKey('spki', publicKey)) }, or call openSigner(pair.privateKey) for an extractable key",

@@ -1,8 +1,9 @@
 // The loop that renews a node's certificate before it expires. It never gives up, and it never runs without pauses,
 // whatever the clock or the server says. `renewal-schedule.ts` calculates the pauses.
 
-import { copyArgument } from '@leastwise/base'
+import { FUNCTION, optional, type Rules, readPureOptions } from '@leastwise/base'
 import type { Validity } from '../certificate/validity.ts'
+import { CLOCK, MILLISECONDS, SIGNAL } from '../helpers/rules.ts'
 import type { Clock } from '../ports.ts'
 import { RENEWAL_BASE_MS, renewalDelay, retryDelay } from './renewal-schedule.ts'
 import { type ClockReading, type ClockSkew, measureSkew } from './skew.ts'
@@ -69,6 +70,19 @@ export interface RenewalOptions<Identity extends Validity> {
   readonly isNeeded?: () => boolean
 }
 
+const RENEWAL_OPTIONS: Rules<RenewalOptions<Validity>> = {
+  renew: FUNCTION,
+  clock: CLOCK,
+  jitter: FUNCTION,
+  signal: SIGNAL,
+  issuerClock: optional(FUNCTION),
+  onState: optional(FUNCTION),
+  wake: optional(FUNCTION),
+  maxSleepMs: optional(MILLISECONDS),
+  spacingClock: optional(CLOCK),
+  isNeeded: optional(FUNCTION),
+}
+
 /**
  * Renews the certificate of an identity repeatedly, for as long as the caller iterates. Each renewal happens at a
  * random time between 50% and 80% of the lifetime. It happens at once if that time has passed, or if `wake` resolves.
@@ -110,7 +124,7 @@ export function renewals<Identity extends Validity>(
   current: Identity,
   options: RenewalOptions<Identity>,
 ): AsyncGenerator<Identity, void, void> {
-  return renewRepeatedly(current, copyArgument(options))
+  return renewRepeatedly(current, readPureOptions('renewals', options, RENEWAL_OPTIONS))
 }
 
 async function* renewRepeatedly<Identity extends Validity>(

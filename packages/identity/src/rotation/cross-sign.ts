@@ -1,4 +1,4 @@
-import { checkEpochMs, checkNumberType, equalBytes } from '@leastwise/base'
+import { BYTES, equalBytes, NUMBER, optional, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
 import { type Certificate, toCertificate, withFields } from '../certificate/certificate.ts'
 import { AUTHORITY_KEY_ID, BASIC_CONSTRAINTS, KEY_USAGE, SUBJECT_KEY_ID } from '../certificate/extensions.ts'
 import { maySign } from '../certificate/issuer-rules.ts'
@@ -7,6 +7,7 @@ import { implicit } from '../der/tags.ts'
 import { encodeElement, encodeOctets, encodeSequence, encodeUnsigned, TRUE } from '../der/writer.ts'
 import { IdentityError } from '../errors.ts'
 import { verifyCrossSigned } from '../external/verify-cross-signed.ts'
+import { CERTIFICATE, MILLISECONDS, SIGNER } from '../helpers/rules.ts'
 import { encodeCritical, encodeExtension } from '../issuing/leaf-profile.ts'
 import { CA_KEY_USAGE, serialFrom, signCertificate } from '../issuing/new-certificate.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'
@@ -29,6 +30,16 @@ export interface CrossSignOptions {
    */
   readonly lifetimeMs?: number
   readonly verifier: SignatureVerifier
+}
+
+const CROSS_SIGN_OPTIONS: Rules<CrossSignOptions> = {
+  root: CERTIFICATE,
+  issuer: CERTIFICATE,
+  signer: SIGNER,
+  serial: BYTES,
+  now: NUMBER,
+  lifetimeMs: optional(MILLISECONDS),
+  verifier: VERIFIER,
 }
 
 /**
@@ -55,12 +66,11 @@ const HOUR_MS = 3_600_000
  * @see RFC 5280 sections 4.2.1.1 and 4.2.1.2
  */
 export async function crossSignRoot(options: CrossSignOptions): Promise<Certificate> {
-  const { signer, now, verifier, lifetimeMs = CROSS_SIGNED_LIFETIME_MS } = options
-  const root = toCertificate(options.root)
-  const issuer = withFields(options.issuer)
-  checkEpochMs('now', now)
-  checkNumberType('lifetimeMs', lifetimeMs)
-  const serial = serialFrom(options.serial)
+  const checked = readPureOptions('crossSignRoot', options, CROSS_SIGN_OPTIONS)
+  const { signer, now, verifier, lifetimeMs = CROSS_SIGNED_LIFETIME_MS } = checked
+  const root = toCertificate(checked.root)
+  const issuer = withFields(checked.issuer)
+  const serial = serialFrom(checked.serial)
   const apart = !equalBytes(root.subject.der, issuer.subject.der) && !equalBytes(root.publicKey, issuer.publicKey)
   if (!mayVouchForRoots(issuer)) {
     throw new IdentityError(

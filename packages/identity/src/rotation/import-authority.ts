@@ -1,7 +1,16 @@
 // Decides whether a CA certificate from elsewhere, such as a company's, may issue for a cluster. An unfit one is
 // refused here, before the nodes get certificates that their peers would refuse.
 
-import { checkComparableTime, copyData, equalBytes } from '@leastwise/base'
+import {
+  ANYTHING,
+  copyData,
+  equalBytes,
+  isVerified,
+  NUMBER,
+  type Rules,
+  readPureOptions,
+  VERIFIER,
+} from '@leastwise/base'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
 import {
   authorityProblem,
@@ -15,6 +24,7 @@ import { isWithin } from '../certificate/validity.ts'
 import { IdentityError } from '../errors.ts'
 import { checkRootKey } from '../helpers/argument-checks.ts'
 import { atTime, inWords } from '../helpers/duration.ts'
+import { LIST, SIGNER, TIME } from '../helpers/rules.ts'
 import { isKeyOf } from '../issuing/authority.ts'
 import { keyMismatch } from '../issuing/signer-check.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'
@@ -42,6 +52,16 @@ export interface ImportOptions {
   readonly verifier: SignatureVerifier
 }
 
+const IMPORT_OPTIONS: Rules<ImportOptions> = {
+  chain: LIST,
+  signer: SIGNER,
+  // `checkRootKey` checks it.
+  privateKey: ANYTHING,
+  now: TIME,
+  lifetimeMs: NUMBER,
+  verifier: VERIFIER,
+}
+
 /** A root and one intermediate. A node's chain has room for only one intermediate beside a cross-signed root. */
 const MAX_IMPORTED = 2
 
@@ -65,11 +85,11 @@ const unfit = (problem: string, remedy = 'ask its issuer for a suitable CA certi
  *   invalid, and the codes of parsing certificates, such as `CERTIFICATE_UNSUPPORTED` for a weak key or signature.
  */
 export async function importAuthority(options: ImportOptions): Promise<AuthorityRoot> {
-  const { signer, now, lifetimeMs, verifier } = options
-  const privateKey = copyData(options.privateKey)
+  const checked = readPureOptions('importAuthority', options, IMPORT_OPTIONS)
+  const { signer, now, lifetimeMs, verifier } = checked
+  const privateKey = copyData(checked.privateKey)
   checkRootKey(privateKey)
-  checkComparableTime('now', now)
-  const givenCertificates = options.chain.map((pem) => parseCertificate(pem))
+  const givenCertificates = checked.chain.map((pem) => parseCertificate(pem))
   // A root and an intermediate are easy to tell apart, so they may come in any order.
   const givenIntermediates = givenCertificates.filter((certificate) => !isSelfIssued(certificate))
   const givenRoots = givenCertificates.filter(isSelfIssued)
@@ -128,6 +148,7 @@ function checkProfile(certificate: Certificate, depth: number): void {
 
 async function isSignedBy(lower: Certificate, upper: Certificate, verifier: SignatureVerifier): Promise<boolean> {
   return (
-    namesIssuer(lower, upper) && (await verifier.verify(upper, lower.signatureAlgorithm, lower.tbs, lower.signature))
+    namesIssuer(lower, upper) &&
+    isVerified(await verifier.verify(upper, lower.signatureAlgorithm, lower.tbs, lower.signature))
   )
 }

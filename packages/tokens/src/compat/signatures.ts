@@ -2,9 +2,8 @@
 
 import type { ParsedJoinToken } from '../join-token.ts'
 import type { Digest } from '../ports.ts'
-import type { CreatedJoinToken } from '../registry/mint-join-token.ts'
-import type { JoinTokenOptions, MintJoinTokenOptions } from '../registry/mint-join-token-arguments.ts'
-import type { RedeemJoinTokenOptions } from '../registry/redeem-join-token-arguments.ts'
+import type { CreatedJoinToken, JoinTokenOptions, MintJoinTokenOptions } from '../registry/mint-join-token.ts'
+import type { RedeemJoinTokenOptions } from '../registry/redeem-join-token.ts'
 import type { TokenEvent } from '../registry/registry-messages.ts'
 import type { Redemption, TokenRecord, TokenRegistry } from '../registry/registry-state.ts'
 import type { UnlockKey } from '../unlock-key.ts'

@@ -123,7 +123,8 @@ export function createPeerIdentifier({
     verify,
     verifyChain: (chain, roots) => {
       otherClusters?.note(() => chain[0])
-      const peer = verifyPeerSync(chain, { ...trust(roots), verifier: systemVerifier, digest: systemDigest })
+      const { knownIssuers: _knownIssuers, ...chainTrust } = trust(roots)
+      const peer = verifyPeerSync(chain, { ...chainTrust, verifier: systemVerifier, digest: systemDigest })
       checkId(peer)
       return peer
     },

@@ -4,6 +4,7 @@ import {
   IdentityError,
   nodeOf,
   type ProvenRecovery,
+  type ProveRecoveryOptions,
   parseClusterId,
   planRecovery,
   proveRecovery,
@@ -40,7 +41,8 @@ async function commitRecovery({ store, issuing, now }: RecoveryPortOptions, prov
     checkNotBlocked(latest, nodeId)
     if (joinRuleNodeOf(latest.joinRules, nodeId) !== null)
       throw new SwarmError('JOIN_JWT_REJECTED', 'a node of a join rule cannot recover; let it join again')
-    const plan = planRecovery(proven, { ...latest, publicKeyHash, now: now() })
+    const { membership, recoveries, evictions } = latest
+    const plan = planRecovery(proven, { membership, recoveries, evictions, publicKeyHash, now: now() })
     outcome.refusal = plan.refusal
     const isReturn = isLinked === true && plan.membership.length > 0
     return [
@@ -76,15 +78,19 @@ export function createRecoveryPort(options: RecoveryPortOptions): RecoveryPort {
       const csr = new TextDecoder('utf-8').decode(request.csr)
       const clusterId = parseClusterId(requireFoundedAuthority(store.state()).clusterId)
       const world = { clusterId, challenges, verifier: systemVerifier, digest: systemDigest, now: now() }
+      const latestWorld = (): ProveRecoveryOptions => {
+        const { membership, evictions } = store.state()
+        return { ...world, membership, evictions }
+      }
       if (newer === undefined || learning === undefined) {
-        await commitRecovery(options, await proveRecovery({ ...request, csr }, { ...world, ...store.state() }))
+        await commitRecovery(options, await proveRecovery({ ...request, csr }, latestWorld()))
         return { nodeId }
       }
       const { presence } = learning
       challenges.check(request.challenge, now())
       const shown = await proveNewerCertificate(store.state(), request, newer.certificate, world)
       const linked = { certificate: shown.leaf, keyLinks: newer.keyLinks }
-      const prove = async () => await proveRecovery({ ...request, csr, linked }, { ...world, ...store.state() })
+      const prove = async () => await proveRecovery({ ...request, csr, linked }, latestWorld())
       if (shown.peer !== null && newer.evictionLists.length > 0)
         await learning.learnEvictions(newer.evictionLists, (await prove().catch(() => null)) !== null)
       const proven = await prove().catch(async (error: unknown) => {

@@ -3,7 +3,7 @@ import { type Address, asError, ClusterError, errorCodeOf } from '@leastwise/con
 import { guardAddress } from '@leastwise/identity/node/internal'
 
 /** Resolves the host name to an IP address. Throws if a manager may not listen on that address. */
-async function resolveAllowedHost(where: Address): Promise<string> {
+async function resolveAllowedHost({ url: _url, ...where }: Address): Promise<string> {
   try {
     return await guardAddress(where)
   } catch (error) {

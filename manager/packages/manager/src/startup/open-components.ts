@@ -6,6 +6,7 @@ import { connectExternalCa } from '@leastwise/identity/node/internal'
 import { createCertificateIssuing } from '../ca/issuing/issuing.ts'
 import { createManagerIssuer } from '../ca/issuing/own-issuer.ts'
 import type { Refusal } from '../ca/issuing/retry-queue.ts'
+import { connectionOf } from '../ca/root/external-ca.ts'
 import { checkRootSettingsMatchLog } from '../ca/root/fits-log.ts'
 import { certificateValidityOf, toClientIdentity } from '../keys/identity-views.ts'
 import { loadLastSeenRecords } from '../nodes/last-seen.ts'
@@ -88,7 +89,7 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
       ? rootSigner
       : {
           kind: 'external-ca',
-          ca: (root) => connectExternalCa(externalCa, root, () => toClientIdentity(keys.identity())),
+          ca: (root) => connectExternalCa(connectionOf(externalCa), root, () => toClientIdentity(keys.identity())),
         }
   // The root key is checked now, so that a missing key is detected before the first node asks for a certificate.
   if (rootSigner !== null && requireFoundedAuthority(store.state()).roots[0].privateKey === null)

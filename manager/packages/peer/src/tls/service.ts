@@ -33,7 +33,8 @@ export async function serveIdentityEndpoint(
   const sockets = new Set<Socket>()
   server.on('connection', (socket: Socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
   tls.serve(server, { admit: (peer) => peer !== null })
-  const { port } = await guardedListen(server, where)
+  const { url: _url, ...address } = where
+  const { port } = await guardedListen(server, address)
   announce({ event: 'serving', address: formatAddress({ host: where.host, port }) })
   return () => {
     server.close()

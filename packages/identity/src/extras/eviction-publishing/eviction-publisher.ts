@@ -2,6 +2,7 @@
 // those are gone, or an empty heartbeat if it is up to date. Each list expires, so a peer notices when an attacker
 // blocks newer ones. Signed lists are cached, because thousands of peers need the same one.
 
+import { DIGEST, FUNCTION, optional, RANDOM, type Rules, readOptions, readPureOptions } from '@leastwise/base'
 import type { ClusterId } from '../../certificate/node-identity.ts'
 import type { Eviction } from '../../eviction/eviction.ts'
 import { type EvictionBook, evictionsSince, packedIn, RESTORED_LEAP } from '../../eviction/eviction-book.ts'
@@ -9,6 +10,7 @@ import { encodeEviction, entriesOf } from '../../eviction/eviction-codec.ts'
 import { EVICTION_LIST_LIFETIME_MS, type ListHead, MAX_EVICTION_LIST_LIFETIME_MS } from '../../eviction/list-codec.ts'
 import { cutIntoParts } from '../../eviction/list-parts.ts'
 import { type ListSigner, signList } from '../../eviction/signed-list.ts'
+import { CLOCK, CLUSTER_ID, MILLISECONDS, SIGNAL } from '../../helpers/rules.ts'
 import type { Clock, Digest, RandomSource } from '../../ports.ts'
 import { EvictionFollowers, type SignedPieces } from './eviction-followers.ts'
 
@@ -58,6 +60,18 @@ export interface EvictionPublisherOptions {
    * lifetime of a list is shortened by that time. The default is 0.
    */
   readonly lagMs?: () => number
+}
+
+const PUBLISHER_OPTIONS: Rules<EvictionPublisherOptions> = {
+  clusterId: CLUSTER_ID,
+  readBook: FUNCTION,
+  signAs: FUNCTION,
+  clock: CLOCK,
+  random: RANDOM,
+  digest: DIGEST,
+  lifeMs: optional(MILLISECONDS),
+  beatMs: optional(MILLISECONDS),
+  lagMs: optional(FUNCTION),
 }
 
 /**
@@ -136,8 +150,9 @@ async function signEvictionPieces(
  *   more than half of it.
  */
 export function createEvictionPublisher(options: EvictionPublisherOptions): EvictionPublisher {
-  const { clusterId, readBook, signAs, clock, random, digest, lifeMs = EVICTION_LIST_LIFETIME_MS } = options
-  const { beatMs = Math.min(EVICTION_BEAT_MS, lifeMs / 2), lagMs = () => 0 } = options
+  const checked = readPureOptions('createEvictionPublisher', options, PUBLISHER_OPTIONS)
+  const { clusterId, readBook, signAs, clock, random, digest, lifeMs = EVICTION_LIST_LIFETIME_MS } = checked
+  const { beatMs = Math.min(EVICTION_BEAT_MS, lifeMs / 2), lagMs = () => 0 } = checked
   if (!Number.isSafeInteger(lifeMs / SECOND_MS) || lifeMs <= 0 || lifeMs > MAX_EVICTION_LIST_LIFETIME_MS)
     throw new RangeError(`lifeMs must be whole seconds up to ${MAX_EVICTION_LIST_LIFETIME_MS} ms`)
   if (!(beatMs > 0 && beatMs <= lifeMs / 2))
@@ -221,6 +236,9 @@ export function createEvictionPublisher(options: EvictionPublisherOptions): Evic
     changed: () => {
       followers.wake()
     },
-    lists: (peerSequence, { signal }) => followers.follow(peerSequence, signal),
+    lists: (peerSequence, listOptions) => {
+      const { signal } = readOptions('publisher.lists', listOptions, { signal: optional(SIGNAL) })
+      return followers.follow(peerSequence, signal)
+    },
   }
 }

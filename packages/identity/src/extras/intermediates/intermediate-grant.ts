@@ -1,6 +1,9 @@
+import { limit, listOf, optional, type Rules, textRule } from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
+import { isDnsName } from '../../certificate/certified-names.ts'
 import type { Role } from '../../certificate/node-identity.ts'
 import type { Zone } from '../../certificate/zone.ts'
+import { CERTIFICATE, MILLISECONDS, ZONE } from '../../helpers/rules.ts'
 import type { TrustDomain } from '../../spiffe/spiffe-id.ts'
 
 /**
@@ -32,6 +35,13 @@ export interface IntermediateGrant {
    */
   readonly lifetimeMs?: number
   readonly [allowManagerIssuing]?: true
+}
+
+export const INTERMEDIATE_GRANT: Rules<IntermediateGrant> = {
+  manager: CERTIFICATE,
+  zones: limit(listOf('an array of zones, as parseZone accepts them', ZONE)),
+  trustDomain: optional(textRule('a host name', isDnsName)),
+  lifetimeMs: optional(MILLISECONDS),
 }
 
 /**

@@ -1,8 +1,9 @@
-import { PEER_CHECKS, warnOfIgnored } from '@leastwise/base'
+import { DIGEST, optional, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { CLIENT_AUTH } from '../../certificate/extensions.ts'
 import type { Validity } from '../../certificate/validity.ts'
 import { IdentityError } from '../../errors.ts'
+import { CLUSTER_ID, ROOTS, TIME } from '../../helpers/rules.ts'
 import { type OperatorSubject, parseOperatorSubject } from '../../operator/operator-identity.ts'
 import type { SyncVerifyPeerOptions } from '../../verifying/verify.ts'
 import { provenBy, verifyPathSync } from '../../verifying/verify-path.ts'
@@ -18,6 +19,14 @@ export interface OperatorIdentity extends OperatorSubject, Validity {
 /** Options of {@link verifyOperator}. */
 export type VerifyOperatorOptions = Pick<SyncVerifyPeerOptions, 'roots' | 'now' | 'clusterId' | 'verifier' | 'digest'>
 
+const OPERATOR_OPTIONS: Rules<VerifyOperatorOptions> = {
+  roots: ROOTS,
+  now: TIME,
+  clusterId: CLUSTER_ID,
+  verifier: VERIFIER,
+  digest: optional(DIGEST),
+}
+
 /**
  * Verifies the certificate chain of an operator of the cluster, and returns the operator's identity. In addition to the
  * rules of {@link verifyPath}, the certificate must be only for TLS clients, have an operator's subject, and be signed
@@ -27,8 +36,7 @@ export type VerifyOperatorOptions = Pick<SyncVerifyPeerOptions, 'roots' | 'now' 
  *   operator's, `PEER_WRONG_CLUSTER`.
  */
 export function verifyOperator(chain: readonly Certificate[], options: VerifyOperatorOptions): OperatorIdentity {
-  warnOfIgnored('verifyOperator', options, PEER_CHECKS, 'omit it, and check the result')
-  const { roots, now, clusterId, verifier, digest } = options
+  const { roots, now, clusterId, verifier, digest } = readPureOptions('verifyOperator', options, OPERATOR_OPTIONS)
   const { leaf } = verifyPathSync(chain, {
     roots,
     now,

@@ -1,7 +1,9 @@
+import { type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
 import { type Certificate, toCertificate } from '../../certificate/certificate.ts'
 import { isSelfIssued } from '../../certificate/issuer-rules.ts'
 import type { ClusterId } from '../../certificate/node-identity.ts'
 import { IdentityError } from '../../errors.ts'
+import { CLUSTER_ID, ROOTS, TIME } from '../../helpers/rules.ts'
 import type { SyncSignatureVerifier } from '../../ports.ts'
 import { rootIdOf } from '../../rotation/root-id.ts'
 import type { RootObservation } from '../../rotation/rotation-messages.ts'
@@ -21,6 +23,13 @@ export interface ObserveOptions {
   readonly verifier: SyncSignatureVerifier
 }
 
+const OBSERVE_OPTIONS: Rules<ObserveOptions> = {
+  roots: ROOTS,
+  clusterId: CLUSTER_ID,
+  now: TIME,
+  verifier: VERIFIER,
+}
+
 /**
  * Determines which root has issued a node's certificate, by verifying the node's chain against each root separately. It
  * relies only on the chain from the TLS handshake, and not on the node's own report.
@@ -29,15 +38,15 @@ export interface ObserveOptions {
  * @throws {@link IdentityError} with the codes of {@link verifyPeer} if the chain leads to none of the roots.
  */
 export function observePresented(chain: readonly Certificate[], options: ObserveOptions): RootObservation {
-  const { clusterId, now, verifier } = options
+  const { roots, clusterId, now, verifier } = readPureOptions('observePresented', options, OBSERVE_OPTIONS)
   // TLS appends the root that it has found, which may differ from the root that is being tried.
   const last = chain.at(-1)
   const isRootAdded = chain.length > MAX_CHAIN_CERTIFICATES && last !== undefined && isSelfIssued(toCertificate(last))
   const presented = isRootAdded ? chain.slice(0, -1) : chain
-  if (options.roots.length === 0)
+  if (roots.length === 0)
     throw new IdentityError('PEER_UNTRUSTED', 'there is no root to verify the chain against; pass one or two')
   let refusal: unknown = null
-  for (const root of options.roots) {
+  for (const root of roots) {
     try {
       const { nodeId, notAfter } = verifyPeerSync(presented, { roots: [root], clusterId, now, verifier })
       return { nodeId, rootId: rootIdOf(root), notAfter }

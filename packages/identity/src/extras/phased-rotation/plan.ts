@@ -1,4 +1,6 @@
+import { NUMBER, OBJECT, optional, type Rules, readPureOptions } from '@leastwise/base'
 import { parseCertificate } from '../../certificate/certificate.ts'
+import { LIST } from '../../helpers/rules.ts'
 import { mayVouchForRoots } from '../../rotation/check-target.ts'
 import type { FoundedAuthority } from '../../rotation/founded.ts'
 import type { RotationMember } from '../../rotation/members-behind.ts'
@@ -18,6 +20,14 @@ export interface PlanOptions {
   readonly policy?: RotationPolicy
   /** Whether the external CA that has to sign has answered its dry run. Leave it out if there is no external CA. */
   readonly externalAuthority?: { readonly reachable: boolean }
+}
+
+const PLAN_OPTIONS: Rules<PlanOptions> = {
+  members: LIST,
+  load: OBJECT,
+  now: NUMBER,
+  policy: optional(OBJECT),
+  externalAuthority: optional(OBJECT),
 }
 
 /**
@@ -98,7 +108,8 @@ const MIN_MEASURED = 10
  * Computes the forecast or the progress of a root rotation: how many nodes are affected, how long it will take, and
  * what delays it. It changes nothing.
  */
-export function planRotation(state: FoundedAuthority, options: PlanOptions): RotationPlan {
+export function planRotation(state: FoundedAuthority, given: PlanOptions): RotationPlan {
+  const options = readPureOptions('planRotation', given, PLAN_OPTIONS)
   const { members, now } = options
   const { rotation } = state
   const policy = rotation?.policy ?? options.policy ?? DEFAULT_ROTATION_POLICY

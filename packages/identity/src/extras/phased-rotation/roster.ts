@@ -1,3 +1,4 @@
+import { FUNCTION, readPureOptions } from '@leastwise/base'
 import { changedKeys, emptyShardedMap, lookUp, type ShardedMap } from '../../collections/sharded-map.ts'
 import type { Membership } from '../../membership/membership-state.ts'
 import type { NodeRecord } from '../../membership/node-record.ts'
@@ -39,7 +40,8 @@ const byAge = (a: Turn, b: Turn): number =>
   a.admittedAt - b.admittedAt || (a.nodeId < b.nodeId ? -1 : a.nodeId > b.nodeId ? 1 : 0)
 
 /** Creates a {@link RotationRoster} for one cluster. It is kept only in memory. */
-export function createRotationRoster({ isReachable }: RosterOptions): RotationRoster {
+export function createRotationRoster(options: RosterOptions): RotationRoster {
+  const { isReachable } = readPureOptions('createRotationRoster', options, { isReachable: FUNCTION })
   const turns = new Map<string, Turn>()
   const order = createSortedSet<Turn>((a, b) => inTurn(a.asked, b.asked) || byAge(a, b))
   // The target, the members and the progress from which `turns` and `order` were built.

@@ -1,4 +1,4 @@
-import { equalBytes, isThenable, isVerified } from '@leastwise/base'
+import { equalBytes, isVerified } from '@leastwise/base'
 import { type Certificate, couldSign, parseCertificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import type { SyncSignatureVerifier } from '../../ports.ts'
@@ -17,8 +17,8 @@ function whenReadable(given: SyncSignatureVerifier, prove: (verifier: SyncSignat
   try {
     return prove({ verify })
   } catch (error) {
-    // An asynchronous verifier is the caller's mistake, and no fault of the data.
-    if (answers.some(isThenable)) throw error
+    // A verifier that returns no boolean is the caller's mistake, and no fault of the data.
+    if (answers.some((answer) => typeof answer !== 'boolean')) throw error
     if (error instanceof IdentityError || error instanceof TypeError) return false
     throw error
   }

@@ -1,5 +1,7 @@
+import { limit, OBJECT, type Rules, readPureOptions, STRING } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import type { EvictionBook } from '../../eviction/eviction-book.ts'
+import { TIME } from '../../helpers/rules.ts'
 import type { MembershipCommand } from '../../membership/membership-events.ts'
 import type { Membership } from '../../membership/membership-state.ts'
 import type { LiveCertificate, NodeRecord } from '../../membership/node-record.ts'
@@ -28,6 +30,14 @@ export interface PlanRecoveryOptions {
   readonly now: number
 }
 
+const PLAN_OPTIONS: Rules<PlanRecoveryOptions> = {
+  membership: OBJECT,
+  recoveries: OBJECT,
+  evictions: limit(OBJECT),
+  publicKeyHash: STRING,
+  now: TIME,
+}
+
 function isApproved(node: NodeRecord, state: Recoveries, now: number): boolean {
   const claim = recoveryClaimOf(state, node.nodeId)
   return claim !== null && claim.serial === node.serial && claim.approvedUntil !== null && now <= claim.approvedUntil
@@ -54,7 +64,8 @@ const asker = ({ accepted = [] }: NodeRecord): { readonly by?: LiveCertificate }
  *   accordingly since `proveRecovery`.
  */
 export function planRecovery(proven: ProvenRecovery, options: PlanRecoveryOptions): RecoveryPlan {
-  const { membership, recoveries, evictions, publicKeyHash, now } = options
+  const checked = readPureOptions('planRecovery', options, PLAN_OPTIONS)
+  const { membership, recoveries, evictions, publicKeyHash, now } = checked
   const { nodeId, serial, csr } = proven
   const node = recoverableNode(membership, nodeId)
   if (isRepeated(node, csr, now)) return { membership: [], recoveries: [], refusal: null }

@@ -1,10 +1,11 @@
 // TLS cannot identify a node whose certificate has expired. This file decides whether its request proves the node by a
 // signature instead. The proof starts at the key in the cluster's own record, and never at one that the request brings.
 
-import { copyArgument } from '@leastwise/base'
+import { copyArgument, DIGEST, having, limit, OBJECT, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
 import { type Certificate, withFields } from '../../certificate/certificate.ts'
 import type { ClusterId, NodeId } from '../../certificate/node-identity.ts'
 import type { EvictionBook } from '../../eviction/eviction-book.ts'
+import { CLUSTER_ID, TIME } from '../../helpers/rules.ts'
 import type { Membership } from '../../membership/membership-state.ts'
 import type { NodeRecord } from '../../membership/node-record.ts'
 import type { Digest, SignatureVerifier } from '../../ports.ts'
@@ -63,6 +64,16 @@ export interface ProveRecoveryOptions {
   readonly evictions?: EvictionBook
 }
 
+const PROVE_OPTIONS: Rules<ProveRecoveryOptions> = {
+  membership: OBJECT,
+  clusterId: CLUSTER_ID,
+  challenges: having('check', 'a result of createRecoveryChallenges'),
+  verifier: VERIFIER,
+  digest: DIGEST,
+  now: TIME,
+  evictions: limit(OBJECT),
+}
+
 /** Whether this CSR was already accepted for the node, and its certificate is pending or still valid. */
 export const isRepeated = (node: NodeRecord, csr: string, now: number): boolean =>
   node.csr === csr && (node.certificate === null || now <= (node.notAfter ?? 0))
@@ -81,7 +92,8 @@ export const isRepeated = (node: NodeRecord, csr: string, now: number): boolean 
 export async function proveRecovery(request: RecoveryRequest, options: ProveRecoveryOptions): Promise<ProvenRecovery> {
   request = copyArgument(request)
   const { nodeId, serial, csr: pem, challenge, signature } = request
-  const { membership, clusterId, challenges, verifier, digest, now, evictions } = options
+  const checked = readPureOptions('proveRecovery', options, PROVE_OPTIONS)
+  const { membership, clusterId, challenges, verifier, digest, now, evictions } = checked
   // The cheapest checks come first, so that an unauthorized request costs little.
   challenges.check(challenge, now)
   const node = recoverableNode(membership, nodeId)

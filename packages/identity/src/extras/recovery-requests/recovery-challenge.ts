@@ -1,4 +1,4 @@
-import { checkComparableTime } from '@leastwise/base'
+import { checkComparableTime, DIGEST, RANDOM, readPureOptions } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import type { Digest, RandomSource } from '../../ports.ts'
 
@@ -59,8 +59,9 @@ export function createRecoveryChallenges(options: {
   readonly random: RandomSource
   readonly digest: Digest
 }): RecoveryChallenges {
-  const { digest } = options
-  const key = options.random.bytes(BLOCK_BYTES)
+  const rules = { random: RANDOM, digest: DIGEST }
+  const { random, digest } = readPureOptions('createRecoveryChallenges', options, rules)
+  const key = random.bytes(BLOCK_BYTES)
   const tagOf = (instant: Uint8Array): Uint8Array => hmac(key, instant, digest)
   return {
     create: (now) => {

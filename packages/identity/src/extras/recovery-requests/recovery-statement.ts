@@ -1,6 +1,18 @@
-import { checkBytes, checkString, concatBytes, copyBytes, copyData, isVerified } from '@leastwise/base'
+import {
+  checkBytes,
+  checkString,
+  concatBytes,
+  copyBytes,
+  copyData,
+  DIGEST,
+  having,
+  isVerified,
+  readPureOptions,
+  VERIFIER,
+} from '@leastwise/base'
 import { signatureAlgorithmOf } from '../../certificate/algorithms.ts'
 import { IdentityError } from '../../errors.ts'
+import { SIGNER } from '../../helpers/rules.ts'
 import type { Digest, SignatureVerifier, Signer, VerificationKey } from '../../ports.ts'
 import { type Csr, toCsr } from '../../request/csr.ts'
 import { RECOVERY_CHALLENGE_BYTES } from './recovery-challenge.ts'
@@ -49,7 +61,9 @@ export async function signRecovery(
   statement: RecoveryStatement,
   options: { readonly signer: Signer; readonly digest: Digest },
 ): Promise<Uint8Array<ArrayBuffer>> {
-  return await options.signer.sign(encodeStatement(statement, options.digest))
+  const rules = { signer: SIGNER, digest: DIGEST }
+  const { signer, digest } = readPureOptions('signRecovery', options, rules)
+  return await signer.sign(encodeStatement(statement, digest))
 }
 
 /**
@@ -65,9 +79,14 @@ export async function verifyRecovery(
   signature: Uint8Array,
   options: { readonly key: VerificationKey; readonly verifier: SignatureVerifier; readonly digest: Digest },
 ): Promise<void> {
-  const { verifier, digest } = options
+  const rules = {
+    key: having('publicKey', 'a certificate, or { keyType, publicKey }'),
+    verifier: VERIFIER,
+    digest: DIGEST,
+  }
+  const { key: givenKey, verifier, digest } = readPureOptions('verifyRecovery', options, rules)
   const { csr } = statement
-  const key = copyData(options.key)
+  const key = copyData(givenKey)
   const signed = encodeStatement(statement, digest)
   if (isVerified(await verifier.verify(key, signatureAlgorithmOf(key.keyType), signed, copyBytes(signature)))) {
     // The statement covers only `der`, and the caller goes on to read the key.

@@ -1,5 +1,6 @@
-import { copyArgument } from '@leastwise/base'
+import { optional, type Rules, readPureOptions } from '@leastwise/base'
 import { describeNumber } from '../../helpers/describe-number.ts'
+import { ANY_NUMBER, CLOCK, MILLISECONDS, SIGNAL } from '../../helpers/rules.ts'
 import type { Clock } from '../../ports.ts'
 import { sleepOrWake } from '../../renewal/sleep-or-wake.ts'
 import type { Schedule } from './schedule.ts'
@@ -29,6 +30,13 @@ export interface DueOptions {
   readonly spacingMs?: number
 }
 
+const DUE_OPTIONS: Rules<DueOptions> = {
+  clock: CLOCK,
+  signal: SIGNAL,
+  batchSize: optional(ANY_NUMBER),
+  spacingMs: optional(MILLISECONDS),
+}
+
 /**
  * Yields batches of the ids in a schedule as their renewals become due, the earliest first. It yields at most
  * `batchSize` ids per `spacingMs`, even if a clock change or a suspension makes many due at once.
@@ -41,7 +49,7 @@ export interface DueOptions {
  * @throws RangeError unless `batchSize` is an integer of 1 or more and `spacingMs` is 1 or more.
  */
 export function dueRenewals(schedule: Schedule, options: DueOptions): AsyncGenerator<readonly number[], void, void> {
-  return batchesOf(schedule, copyArgument(options))
+  return batchesOf(schedule, readPureOptions('dueRenewals', options, DUE_OPTIONS))
 }
 
 async function* batchesOf(schedule: Schedule, options: DueOptions): AsyncGenerator<readonly number[], void, void> {

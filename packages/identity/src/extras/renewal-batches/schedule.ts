@@ -1,4 +1,6 @@
+import { optional, readPureOptions } from '@leastwise/base'
 import { describeNumber } from '../../helpers/describe-number.ts'
+import { ANY_NUMBER } from '../../helpers/rules.ts'
 import { createTrigger } from '../../renewal/trigger.ts'
 import { createInstantHeap } from './instant-heap.ts'
 
@@ -55,7 +57,7 @@ export interface ScheduleOptions {
  * @throws RangeError unless `capacity` is a whole number up to {@link MAX_SCHEDULED}.
  */
 export function createSchedule(options: ScheduleOptions = {}): Schedule {
-  const { capacity = 0 } = options
+  const { capacity = 0 } = readPureOptions('createSchedule', options, { capacity: optional(ANY_NUMBER) })
   if (!Number.isSafeInteger(capacity) || capacity < 0 || capacity > MAX_SCHEDULED)
     throw new RangeError(`capacity must be a whole number up to ${MAX_SCHEDULED}, got ${describeNumber(capacity)}`)
   const heap = createInstantHeap(capacity)

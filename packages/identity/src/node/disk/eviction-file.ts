@@ -1,11 +1,20 @@
 // Stores the evictions that a node knows in a file, so that it still refuses those peers after a restart.
 
-import { createSerialQueue, type SerialQueue } from '@leastwise/base'
+import {
+  createSerialQueue,
+  OBJECT,
+  optional,
+  RANDOM,
+  type Rules,
+  readPureOptions,
+  type SerialQueue,
+} from '@leastwise/base'
 import { systemDigest, systemRandom, warnOfSecondWriter } from '@leastwise/base/node'
 import type { ClusterId } from '../../certificate/node-identity.ts'
 import { IdentityError } from '../../errors.ts'
 import type { EvictionView } from '../../eviction/eviction-view.ts'
 import { decodeEvictionView, encodeEvictionView, MAX_EVICTION_VIEW_BYTES } from '../../eviction/view-codec.ts'
+import { CLUSTER_ID } from '../../helpers/rules.ts'
 import type { RandomSource } from '../../ports.ts'
 import { type Files, systemFiles } from './files.ts'
 import { heldPlace } from './held-place.ts'
@@ -35,6 +44,12 @@ export interface EvictionFileOptions {
   readonly random?: RandomSource
 }
 
+const FILE_OPTIONS: Rules<EvictionFileOptions> = {
+  clusterId: CLUSTER_ID,
+  files: optional(OBJECT),
+  random: optional(RANDOM),
+}
+
 const WRITABLE_BY_OTHERS = 0o022
 
 function failed(cause: unknown): IdentityError {
@@ -58,7 +73,8 @@ export async function openEvictionFile(
   path: string,
   options: EvictionFileOptions,
 ): Promise<EvictionFile & AsyncDisposable & { readonly close: () => Promise<void> }> {
-  const { clusterId, files = systemFiles, random = systemRandom } = options
+  const checked = readPureOptions('openEvictionFile', options, FILE_OPTIONS)
+  const { clusterId, files = systemFiles, random = systemRandom } = checked
   // The directory is held open, so that a rename cannot redirect the file. `place.guard` refuses calls after `close`.
   const place = heldPlace(files, path)
   await place

@@ -1,11 +1,21 @@
 // Builds the client of an external CA from the application's options: the protocol of cfssl, over HTTPS.
 
-import { checkNotPolluted, copySettings } from '@leastwise/base'
+import {
+  checkNotPolluted,
+  copySettings,
+  listOf,
+  OBJECT,
+  optional,
+  type Rules,
+  readOptions,
+  STRING,
+} from '@leastwise/base'
 import { followRenewals } from '@leastwise/base/node'
 import { type Certificate, withFields } from '../../certificate/certificate.ts'
 import { parseCfsslUrl } from '../../external/cfssl-url.ts'
 import { type ExternalAuthority, openExternalAuthority } from '../../external/external-authority.ts'
 import type { RequestAuthenticator } from '../../external/ports.ts'
+import { CERTIFICATES } from '../../helpers/rules.ts'
 import { systemVerifier } from '../keys/signer.ts'
 import { type ClientIdentity, httpsPost } from './https-post.ts'
 
@@ -19,6 +29,13 @@ export interface ExternalCaOptions {
   readonly client?: ClientIdentity | undefined
   /** Authenticates requests to endpoints that end in `/authsign`. */
   readonly authenticator?: RequestAuthenticator | undefined
+}
+
+const EXTERNAL_CA_OPTIONS: Rules<ExternalCaOptions> = {
+  urls: listOf('a list of URLs', STRING),
+  serverRoots: optional(CERTIFICATES),
+  client: optional(OBJECT),
+  authenticator: optional(OBJECT),
 }
 
 /**
@@ -35,6 +52,7 @@ export const connectExternalCa = (
 ): ExternalAuthority => {
   // Roots that are inherited from a polluted `Object.prototype` would replace the default, and be trusted.
   checkNotPolluted('serverRoots')
+  readOptions('connectExternalCa', options, EXTERNAL_CA_OPTIONS)
   // The options are copied, but the copy follows an application that renews its `client` certificate in place.
   const { urls, serverRoots, client, authenticator } = followRenewals(copySettings(options), options, 'client')
   return openExternalAuthority({

@@ -1,11 +1,12 @@
 // The HTTPS client through which we ask an external CA, such as cfssl, for a certificate.
 
 import type { ConnectionOptions } from 'node:tls'
-import { asError, copyArgument, createDeadline } from '@leastwise/base'
+import { asError, copyArgument, createDeadline, FUNCTION, type Rules, readOptions } from '@leastwise/base'
 import { sendHttpRequest, systemClock } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { HttpAnswer, HttpPost, HttpRequest } from '../../external/ports.ts'
 import { inWords } from '../../helpers/duration.ts'
+import { CERTIFICATES } from '../../helpers/rules.ts'
 import { anonymousContextOptions, patientConnect, secureContextOptions } from '../tls/tls-options.ts'
 
 /** The private key and the certificate chain that a TLS client presents. */
@@ -27,6 +28,8 @@ export interface HttpsPostOptions {
   readonly identity: () => ClientIdentity | null
 }
 
+const POST_OPTIONS: Rules<HttpsPostOptions> = { serverRoots: CERTIFICATES, identity: FUNCTION }
+
 /**
  * Creates the HTTPS client for an external CA. It uses TLS 1.2 or later, and verifies the server's certificate against
  * the given roots and the host of the URL. It presents a client certificate if there is one. Each request has its own
@@ -36,23 +39,27 @@ export interface HttpsPostOptions {
  *   if the URL is not `https`, `PRIVATE_KEY_MALFORMED` or `TLS_IDENTITY_INVALID` if TLS refuses the client's key or
  *   certificate.
  */
-export const httpsPost = (options: HttpsPostOptions): HttpPost => ({
-  post: async (asked) => {
-    asked.signal.throwIfAborted()
-    if (!URL.canParse(asked.url) || new URL(asked.url).protocol !== 'https:') {
-      throw new IdentityError(
-        'EXTERNAL_CA_URL_INVALID',
-        'the URL of an external CA must be https; give the full URL of its signing endpoint',
-      )
-    }
-    const identity = options.identity()
-    const tls =
-      identity === null
-        ? anonymousContextOptions(options.serverRoots)
-        : secureContextOptions({ ...identity, trustBundle: options.serverRoots })
-    return await exchange(copyArgument(asked), tls)
-  },
-})
+export function httpsPost(options: HttpsPostOptions): HttpPost {
+  // The options stay live, so each request reads `options` itself.
+  readOptions('httpsPost', options, POST_OPTIONS)
+  return {
+    post: async (asked) => {
+      asked.signal.throwIfAborted()
+      if (!URL.canParse(asked.url) || new URL(asked.url).protocol !== 'https:') {
+        throw new IdentityError(
+          'EXTERNAL_CA_URL_INVALID',
+          'the URL of an external CA must be https; give the full URL of its signing endpoint',
+        )
+      }
+      const identity = options.identity()
+      const tls =
+        identity === null
+          ? anonymousContextOptions(options.serverRoots)
+          : secureContextOptions({ ...identity, trustBundle: options.serverRoots })
+      return await exchange(copyArgument(asked), tls)
+    },
+  }
+}
 
 // Alerts with which a server turns a client certificate down (RFC 8446 section 6.2), as OpenSSL spells them.
 const CERTIFICATE_ALERT =

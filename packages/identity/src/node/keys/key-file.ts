@@ -7,12 +7,17 @@
 import { hash } from 'node:crypto'
 import { dirname } from 'node:path'
 import {
+  BOOLEAN,
   copyWithKeys,
   createSerialQueue,
   describeConversion,
   equalBytes,
   errorCodeOf,
-  readField,
+  OBJECT,
+  optional,
+  RANDOM,
+  type Rules,
+  readPureOptions,
   type SerialQueue,
   unwrapOwnKey,
 } from '@leastwise/base'
@@ -80,6 +85,12 @@ export interface KeyFileOptions {
    * the file. A file of another user is still refused.
    */
   readonly allowGroupWrite?: boolean
+}
+
+const FILE_OPTIONS: Rules<KeyFileOptions> = {
+  files: optional(OBJECT),
+  random: optional(RANDOM),
+  allowGroupWrite: optional(BOOLEAN),
 }
 
 const GROUP_AND_OTHERS = 0o077
@@ -251,8 +262,8 @@ export async function openKeyFile(
   path: string,
   options: KeyFileOptions = {},
 ): Promise<KeyFile & AsyncDisposable & { readonly close: () => Promise<void> }> {
-  const { files = systemFiles, random = systemRandom } = options
-  const allowGroupWrite = readField(options, 'allowGroupWrite') ?? false
+  const checked = readPureOptions('openKeyFile', options, FILE_OPTIONS)
+  const { files = systemFiles, random = systemRandom, allowGroupWrite = false } = checked
   // The directory is held open, so that a rename cannot redirect the file. `place.guard` refuses calls after `close`.
   const place = heldPlace(files, path)
   const refuse = (error: unknown): never => {

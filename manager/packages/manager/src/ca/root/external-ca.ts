@@ -1,10 +1,16 @@
 import { ClusterError } from '@leastwise/contract'
 import { DEFAULT_LIFETIME_MS, type ExternalAuthority, parseClusterId, parseNodeId } from '@leastwise/identity/internal'
-import { connectExternalCa, createNodeKey } from '@leastwise/identity/node/internal'
+import { connectExternalCa, createNodeKey, type ExternalCaOptions } from '@leastwise/identity/node/internal'
 import { createId } from '@leastwise/tokens/internal'
 import type { ExternalCaSettings, NewClusterAuthority } from '../../ports/root-signer.ts'
 import { systemCrypto } from './local-issuer.ts'
 import { doNothing, parseSingleRoot } from './new-root.ts'
+
+/** Returns the settings that `connectExternalCa` takes. */
+export function connectionOf(settings: ExternalCaSettings): ExternalCaOptions {
+  const { root: _root, forNextRoot: _forNextRoot, ...connection } = settings
+  return connection
+}
 
 /**
  * Tests the external CA. Sends a certificate request for a fictitious cluster and node to each address of the CA, and
@@ -37,7 +43,7 @@ export async function openExternalCaForNewCluster(
     throw new ClusterError('USAGE', 'the root of the external CA is missing; name its file with --external-ca-root')
   const refusal = '--external-ca-root names a file with one root certificate and no other'
   const root = await parseSingleRoot(pem, now, refusal)
-  const signing = connectExternalCa(settings, root)
+  const signing = connectExternalCa(connectionOf(settings), root)
   await testExternalCa(signing, { now, lifetimeMs: DEFAULT_LIFETIME_MS, signal })
   return { root: { certificate: root.pem, privateKey: null }, signing, discard: doNothing }
 }

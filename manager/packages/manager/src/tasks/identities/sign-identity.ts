@@ -53,12 +53,13 @@ export async function signIdentity(
   { nodeId, taskId, names, audience, lifetimeMs }: AllowedIdentity,
   csr: Uint8Array,
 ): Promise<string> {
-  const { spiffeId, zone, service } = names
+  const { spiffeId, commonName, zone, service } = names
   const issued = { event: 'identity-issued', nodeId, spiffeId, ...(taskId === undefined ? {} : { taskId }) } as const
   if (audience === null) {
     const options = { now: now(), random: systemRandom, verifier: systemVerifier, digest: systemDigest }
     const authority = await openTaskCertificateAuthority(keys)
-    const { pem, serial, notAfter } = await issueSvid(authority, parseCsr(csr), { ...names, lifetimeMs }, options)
+    const grant = { spiffeId, commonName, lifetimeMs }
+    const { pem, serial, notAfter } = await issueSvid(authority, parseCsr(csr), grant, options)
     announce({ ...issued, serial, notAfter })
     return pem
   }

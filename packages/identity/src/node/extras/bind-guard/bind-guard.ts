@@ -3,6 +3,7 @@
 
 import { lookup } from 'node:dns/promises'
 import type { AddressInfo, Server } from 'node:net'
+import { optional, type Rules, readOptions, STRING, WHOLE_NUMBER } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
 import { classifyAddress, isClosedAddress } from '../../../extras/bind-guard/classify.ts'
 
@@ -26,6 +27,8 @@ export interface ListenAddress {
   /** Allows a public or wildcard address. TLS is then the only barrier between the internet and the cluster's keys. */
   readonly [dangerouslyExposeManagerToTheInternet]?: true
 }
+
+const LISTEN_ADDRESS: Rules<ListenAddress> = { host: STRING, port: optional(WHOLE_NUMBER) }
 
 const isExposed = (address: string): boolean => {
   const kind = classifyAddress(address)
@@ -53,7 +56,11 @@ async function addressOf(host: string): Promise<string> {
  * @throws {@link IdentityError} `ADDRESS_EXPOSED`, or `ADDRESS_UNKNOWN` if the name does not resolve.
  */
 export async function guardAddress(where: ListenAddress): Promise<string> {
-  const { host, [dangerouslyExposeManagerToTheInternet]: mayExpose } = where
+  const { host, [dangerouslyExposeManagerToTheInternet]: mayExpose } = readOptions(
+    'the address to listen on',
+    where,
+    LISTEN_ADDRESS,
+  )
   const address = await addressOf(host)
   if (mayExpose !== true && isExposed(address)) {
     throw new IdentityError(

@@ -4,7 +4,20 @@
 // A `P11Crypto` is one session on the token, with methods in the style of Web Crypto. `turns.use` passes the current
 // session to each operation. The session may be lost and replaced, so a signer remembers its key by the id.
 
-import { copyArgument, copyWithKeys } from '@leastwise/base'
+import {
+  copyWithKeys,
+  FUNCTION,
+  limit,
+  OBJECT,
+  oneOf,
+  optional,
+  type Rule,
+  type Rules,
+  readOptions,
+  STRING,
+  textRule,
+  WHOLE_NUMBER,
+} from '@leastwise/base'
 import { type SubtleSigning, webCryptoSigner } from '../../../issuing/web-crypto-signer.ts'
 import type { Signer } from '../../../ports.ts'
 import { hsmError } from './p11-failure.ts'
@@ -23,7 +36,7 @@ import {
   type TokenKeyKind,
 } from './token-keys.ts'
 import type { TokenChoice } from './token-session.ts'
-import { openTurns, type PinSource, type TokenParts, type TokenTurns } from './token-turns.ts'
+import { openTurns, type PinSource, type TokenTurns } from './token-turns.ts'
 
 /** Options of {@link openPkcs11}: the HSM's library, the token and the PIN. */
 export interface Pkcs11Options {
@@ -115,10 +128,23 @@ export interface Pkcs11Token extends AsyncDisposable {
 const CURVES = { p256: 'P-256', p384: 'P-384' } as const
 const MAX_LABEL_LENGTH = 64
 
-function checkLabel(label: string): void {
-  if (label.length === 0 || label.length > MAX_LABEL_LENGTH)
-    throw new TypeError(`label must have 1 to ${MAX_LABEL_LENGTH} characters`)
+const LABEL: Rule = textRule(
+  `a text of 1 to ${MAX_LABEL_LENGTH} characters`,
+  (label) => label.length > 0 && label.length <= MAX_LABEL_LENGTH,
+)
+
+const PKCS11_OPTIONS: Rules<Pkcs11Options> = {
+  library: STRING,
+  token: OBJECT,
+  pin: { expected: 'a string, or a function that returns one', test: (pin) => STRING.test(pin) || FUNCTION.test(pin) },
 }
+
+const TOKEN_CHOICE: Rules<TokenChoice> = {
+  label: limit(STRING),
+  serialNumber: limit(STRING),
+  slot: limit(WHOLE_NUMBER),
+}
+const KEY_CHOICE: Rules<TokenKeyChoice> = { label: limit(STRING), id: limit(STRING) }
 
 function checkChoice({ label, id }: TokenKeyChoice): void {
   if (label === undefined && id === undefined) throw new TypeError('give the label or the id of the key')
@@ -179,15 +205,13 @@ function checkId(facts: TokenKeyFacts): void {
 
 /** Does the same as {@link openPkcs11}, but loads the PKCS #11 package through `load`, which tests can replace. */
 export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Promise<Pkcs11Token> {
-  const { label, serialNumber, slot } = options.token
-  if (label === undefined && serialNumber === undefined && slot === undefined)
-    throw new TypeError('give the label, the serial number or the slot of the token')
-  const parts: TokenParts = { library: options.library, token: { ...options.token }, pin: options.pin }
-  // `turns.use` runs one operation at a time. It repeats a `repeatable` one after a lost session.
-  const turns = await openTurns(parts, load)
+  const { library, token: givenToken, pin } = readOptions('openPkcs11', options, PKCS11_OPTIONS)
+  const token = readOptions('openPkcs11: token', givenToken, TOKEN_CHOICE)
+  if (Object.keys(token).length === 0) throw new TypeError('give the label, the serial number or the slot of the token')
+  const turns = await openTurns({ library, token, pin }, load)
 
   const findKeyFacts = async (kind: TokenKeyKind, given: TokenKeyChoice): Promise<TokenKeyFacts> => {
-    const choice = copyArgument(given)
+    const choice = readOptions(`the choice of a ${kind} key`, given, KEY_CHOICE)
     checkChoice(choice)
     const facts = await turns.use('repeatable', async (crypto) => factsOf(await findTokenKey(crypto, kind, choice)))
     checkId(facts)
@@ -212,7 +236,6 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
     algorithm: { readonly name: string; readonly label: string; readonly [parameter: string]: string | number },
     usages: readonly string[],
   ): Promise<string> => {
-    checkLabel(algorithm.label)
     return await turns.use('once', async (crypto) => {
       await checkLabelFree(crypto, algorithm.label)
       // With `token`, the key outlasts the session. `sensitive` and the `false` for "extractable" keep it inside.
@@ -228,13 +251,16 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
     serialNumber: turns.serialNumber,
     listKeys: async () => await turns.use('repeatable', listTokenKeys),
     createSigner: async (wanted) => {
-      const namedCurve = CURVES[wanted.keyType ?? 'p256']
-      const id = await createKey({ name: 'ECDSA', namedCurve, label: wanted.label }, ['sign', 'verify'])
+      const rules = { label: LABEL, keyType: optional(oneOf('p256', 'p384')) }
+      const { label, keyType = 'p256' } = readOptions('token.createSigner', wanted, rules)
+      const namedCurve = CURVES[keyType]
+      const id = await createKey({ name: 'ECDSA', namedCurve, label }, ['sign', 'verify'])
       return await openSigner({ id })
     },
     openSigner,
     createWrappingKey: async (wanted) => {
-      const algorithm = { name: 'AES-GCM', length: 256, label: wanted.label }
+      const { label } = readOptions('token.createWrappingKey', wanted, { label: LABEL })
+      const algorithm = { name: 'AES-GCM', length: 256, label }
       return await openWrappingKey({ id: await createKey(algorithm, ['encrypt', 'decrypt']) })
     },
     openWrappingKey,

@@ -7,7 +7,10 @@
 // starts.
 
 import type { KeyObject } from 'node:crypto'
+import { optional, RANDOM, type Rules, readPureOptions } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
+import { readSigningOptions } from '../../../external/signing-authority.ts'
+import { ANY_NUMBER } from '../../../helpers/rules.ts'
 import type { Authority } from '../../../issuing/authority.ts'
 import type { RandomSource } from '../../../ports.ts'
 import { keyOfSigner } from '../../keys/signer.ts'
@@ -27,6 +30,12 @@ export interface IssuePoolOptions {
   readonly random: RandomSource
   /** The maximum number of requests that are waiting or in progress. The default is {@link DEFAULT_MAX_QUEUED}. */
   readonly maxQueued?: number
+}
+
+const POOL_OPTIONS: Rules<IssuePoolOptions> = {
+  workers: ANY_NUMBER,
+  random: RANDOM,
+  maxQueued: optional(ANY_NUMBER),
 }
 
 /** Issues certificates on several cores. */
@@ -168,7 +177,8 @@ function createDispatcher(authority: Authority, workers: number): Dispatcher {
  * @throws RangeError if a number is out of range.
  */
 export function createIssuePool(authority: Authority, options: IssuePoolOptions): IssuePool {
-  const { workers, random, maxQueued = DEFAULT_MAX_QUEUED } = options
+  const checked = readPureOptions('createIssuePool', options, POOL_OPTIONS)
+  const { workers, random, maxQueued = DEFAULT_MAX_QUEUED } = checked
   if (!Number.isInteger(workers) || workers < 0 || workers > MAX_ISSUE_WORKERS)
     throw new RangeError(`workers must be a whole number from 0 to ${MAX_ISSUE_WORKERS}`)
   if (!Number.isInteger(maxQueued) || maxQueued < 1) throw new RangeError('maxQueued must be a whole number above 0')
@@ -182,7 +192,8 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
     get queued() {
       return queued
     },
-    issue: async (requests, { now, signal }) => {
+    issue: async (requests, signing) => {
+      const { now, signal } = readSigningOptions('pool.issue', signing)
       signal.throwIfAborted()
       const count = requests.length
       if (queued + count > maxQueued) {

@@ -52,7 +52,7 @@ function decode(bytes: Uint8Array): string {
     const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
     return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(/\r?\n$/, '')
   } catch {
-    throw wrong('secret is not text; give the right file')
+    throw wrong('secret is not text; give the right file, in UTF-8')
   }
 }
 
@@ -62,7 +62,7 @@ function unlockKey(text: string): Uint8Array<ArrayBuffer> {
   if (lines.some((line) => line.startsWith('LWSHARE-'))) return combineShares(lines)
   const [line = '', ...others] = lines
   if (!line.startsWith('SWMKEY-'))
-    throw wrong('file holds neither an unlock key (SWMKEY-1-...) nor shares; give the right one')
+    throw wrong('file holds neither an unlock key (SWMKEY-1-...) nor shares; give the right one, in UTF-8')
   const version = /^SWMKEY-(\d+)-/.exec(line)?.[1] ?? '1'
   if (version !== '1')
     throw new RaftLogError(
@@ -71,9 +71,9 @@ function unlockKey(text: string): Uint8Array<ArrayBuffer> {
     )
   const [, digits] = UNLOCK_KEY.exec(line) ?? []
   if (digits === undefined || others.length > 0)
-    throw wrong('unlock key is damaged or has lines after it; give a file that holds it alone')
+    throw wrong('unlock key is damaged or has lines after it; give a file that holds it alone, in UTF-8')
   const bytes = new Uint8Array(Buffer.from(digits, 'base64'))
-  if (bytes.length !== UNLOCK_KEY_BYTES) throw wrong('unlock key is malformed; give the right file')
+  if (bytes.length !== UNLOCK_KEY_BYTES) throw wrong('unlock key is malformed; give the right file, in UTF-8')
   return bytes
 }
 

@@ -3,8 +3,9 @@
 
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
-import { copyArgument, copyData, isError } from '@leastwise/base'
+import { copyData, having, isError, optional, type Rules, readOptions } from '@leastwise/base'
 import { redact } from '../../../extras/leak-scanner/leak-redaction.ts'
+import { ANY_NUMBER } from '../../../registry/rules.ts'
 import { createByteScanner, MAX_MARK_BYTES, mayLeak } from './leak-bytes.ts'
 import { type FileFinding, leaksInName, type UnreadReason } from './leak-finding.ts'
 import { pointedAt } from './leak-pointer.ts'
@@ -31,6 +32,11 @@ export interface ScanFilesOptions {
   readonly signal: AbortSignal
   /** Files above this size are reported as `too-large`. The default is {@link MAX_SCANNED_FILE_BYTES}. */
   readonly maxFileBytes?: number
+}
+
+const SCAN_OPTIONS: Rules<ScanFilesOptions> = {
+  signal: having('aborted', 'an AbortSignal'),
+  maxFileBytes: optional(ANY_NUMBER),
 }
 
 type Kind = 'directory' | 'file' | 'symbolic-link' | 'special-file'
@@ -74,7 +80,7 @@ function kindOf(entry: Typed): Kind {
  * @throws RangeError if `maxFileBytes` is negative or not an integer.
  */
 export function scanFiles(paths: Iterable<string>, options: ScanFilesOptions): AsyncGenerator<FileFinding, void, void> {
-  return scanPaths(copyData(paths), copyArgument(options))
+  return scanPaths(copyData(paths), readOptions('scanFiles', options, SCAN_OPTIONS))
 }
 
 async function* scanPaths(paths: Iterable<string>, options: ScanFilesOptions): AsyncGenerator<FileFinding, void, void> {
