@@ -50,7 +50,7 @@ async function releaseEndedAttempts(secrets, queue) {
   const grants = await secrets.grants()
   const runningIds = new Set((await queue.getActive()).map((job) => taskIdOf(job)))
   for (const { taskId } of grants) {
-    const hasEnded = taskId.startsWith(taskIdPrefixOf(queue.name)) && !runningIds.has(taskId)
+    const hasEnded = taskId.startsWith(taskIdPrefixOf(queue.qualifiedName)) && !runningIds.has(taskId)
     if (hasEnded) await secrets.release(taskId)
   }
 }

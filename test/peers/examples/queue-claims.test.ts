@@ -64,12 +64,16 @@ describePeer('workers of BullMQ that claim their tasks', needs('redis-server', '
   })
 
   it('lose the task of an ended attempt, at its retry or without one', async () => {
-    const secondAttempt = expect.stringMatching(/^queue\.pay\.1\.\w+\.2$/) as string
+    const secondAttempt = expect.stringMatching(/^queue\.bull_58_pay\.\w+\.1\.\w+\.2$/) as string
     expect(await outcomeOf('endedAttempts')).toEqual({
       afterRetry: ['other-task', secondAttempt],
       whileRunning: ['other-task', secondAttempt],
       afterEnd: ['other-task'],
     })
+  })
+
+  it('keep their tasks beside a queue with the same name and another prefix', async () => {
+    expect(await outcomeOf('namesake')).toBe(true)
   })
 
   it('get a task for a job with a long id, and for one with the id of an earlier job', async () => {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Worker } from 'bullmq'
+import { Queue, Worker } from 'bullmq'
 import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { createClaimRoute, keepReleasing } from './claim-server.mjs'
 import { receiveClaimedTasks } from './claim-worker.mjs'
@@ -58,6 +58,17 @@ const scenarios = {
     const filesLeft = () => directories.filter((directory) => existsSync(`${directory}/card`))
     await until(async () => (await grantedIds()).length + filesLeft().length === 0)
     return { cards, grants: await grantedIds(), filesLeft: filesLeft() }
+  },
+
+  async namesake() {
+    const { pullNew, hold } = await joinWorker('pay')
+    const { taskId } = await hold(await pullNew('charge'))
+    const namesake = new Queue('pay', { connection, prefix: 'south' })
+    const oneRound = new AbortController()
+    const releasing = keepReleasing({ secrets, queue: namesake, signal: oneRound.signal })
+    oneRound.abort()
+    await releasing
+    return (await grantedIds()).includes(taskId)
   },
 
   async refusals() {
