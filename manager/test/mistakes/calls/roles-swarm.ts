@@ -66,6 +66,7 @@ entry(
       if (event.type === 'renewal-failed') expect.unreachable(event.code)
       if (event.type === 'renewed') {
         expect(event.credentials.privateKey).toContain(0x30)
+        expect(Object.keys(event)).not.toContain('credentials')
         canary(event.credentials.privateKey).fill(0)
         if (++renewals === 2) break
       }

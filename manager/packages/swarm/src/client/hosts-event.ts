@@ -16,11 +16,9 @@ export function toHostsCredentials(own: NodeCredentials): NodeCredentials {
   return Object.defineProperty(copy, Symbol.for('nodejs.util.inspect.custom'), { value: () => withoutKey(copy) })
 }
 
-/** Copies an event for the host. Its JSON has no private key. */
+/** Copies an event for the host. Its `credentials` are not enumerable, so that no logger prints the private key. */
 export function toHostsEvent(own: AgentEvent): AgentEvent {
   if (!('credentials' in own)) return copyData(own)
-  const event = { ...own, credentials: toHostsCredentials(own.credentials) }
-  return Object.defineProperty(event, 'toJSON', {
-    value: () => ({ ...event, credentials: withoutKey(event.credentials) }),
-  })
+  const credentials = { value: toHostsCredentials(own.credentials), enumerable: false }
+  return Object.defineProperty({ ...own }, 'credentials', credentials)
 }
