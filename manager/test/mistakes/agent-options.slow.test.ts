@@ -66,7 +66,7 @@ decision('an agent with trust runs no unsigned function', async () => {
       await manager.tasks.ended(id)
       return work.mock.calls.length > 0
     },
-    accepts: { 'trust: omitted': 'optional', 'trust: undefined': 'warns' },
+    accepts: { 'trust: omitted': 'optional' },
   }
 })
 

@@ -118,6 +118,8 @@ export async function connectManager(options: ConnectOptions): Promise<ManagerCl
     trust: 'an object?',
     tunnel: 'an object?',
   })
+  if (Object.hasOwn(options, 'trust') && options.trust === undefined)
+    throw new TypeError('connectManager: trust is undefined, so any manager would pass; give it, or omit it')
   signal?.throwIfAborted()
   const closed = createSharedAbortController()
   const stop = (): void => {
