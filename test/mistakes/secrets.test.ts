@@ -25,7 +25,7 @@ for (const place of ['zone', 'service'] as const) {
     good,
     run: (reach) => apply(initial, { ...create, ...reach }, inWeb),
     foreign: { expiresAt: now + HOUR_MS },
-    accepts: { [`${field}: omitted, undefined`]: 'optional' },
+    accepts: { [`${field}: omitted`]: 'optional' },
   })
 
   decision(`a secret from a stored event reaches no other ${place}`, {
@@ -59,7 +59,7 @@ decision('an expired value is not granted', {
   bad: { expiresAt: now + HOUR_MS, now: now + DAY_MS },
   good: { now },
   run: ({ now: at, ...expiry }) => apply(created, { ...update, ...expiry }, { ...grant, now: at }),
-  accepts: { ...optional('expiresAt'), ...optional('now'), ...IN_SECONDS },
+  accepts: { 'expiresAt: omitted': 'optional', ...IN_SECONDS },
 })
 
 decision('an expired value from a stored event is not granted', {
@@ -80,13 +80,11 @@ decision('a released node loses its secrets', {
   bad: { type: 'release-node' as const, nodeId: 'one' },
   good: { nodeId: 'two' },
   run: (command) => isAssigned(apply(granted, command), 'one'),
-  accepts: { 'nodeId: empty': 'unknownId' },
 })
 
 const RELEASE = {
   good: { taskId: '8' },
   more: { 'taskId: number': { taskId: 7 } },
-  accepts: { 'taskId: empty': 'unknownId' },
 } as const
 
 decision('a released task loses its secrets', {
@@ -98,6 +96,7 @@ decision('a released task loses its secrets', {
 decision('a stored release takes the secrets from its task', {
   ...RELEASE,
   bad: { type: 'task-released' as const, taskId: '7' },
+  accepts: { 'taskId: empty': 'unknownId' },
   run: (event) => isAssigned(evolve(apply(granted, { ...grant, taskId: '8', nodeId: 'two' }), event), 'one'),
 })
 

@@ -1,3 +1,4 @@
+import assert from 'node:assert'
 import { inspect } from 'node:util'
 import { Secret } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
@@ -7,6 +8,15 @@ const marked = (): Uint8Array<ArrayBuffer> => new TextEncoder().encode(MARK)
 const show = (value: unknown): string => inspect(value, { depth: 20, showHidden: true, getters: true })
 
 describe('Secret', () => {
+  it('is not deep-equal to one with other bytes, by a field that does not depend on them', () => {
+    const [otter, stoat, secondOtter] = [new Secret('otter'), new Secret('stoat'), new Secret('otter')]
+    assert.notDeepStrictEqual({ value: otter }, { value: stoat })
+    assert.notDeepEqual({ value: otter }, { value: stoat })
+    // A copy of the fields shows what `toEqual` sees without the equality tester of these tests.
+    expect(structuredClone(otter)).not.toEqual(structuredClone(stoat))
+    expect(structuredClone(otter)).not.toEqual(structuredClone(secondOtter))
+  })
+
   it.each<[string, (secret: Secret) => string]>([
     ['text', (secret) => String(secret)],
     ['JSON', (secret) => JSON.stringify({ secret })],

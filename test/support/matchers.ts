@@ -36,11 +36,25 @@ const sameBytes = (one: unknown, other: unknown): true | undefined =>
     ? true
     : undefined
 
+interface SecretLike {
+  readonly wiped: boolean
+  readonly equals: (other: SecretLike) => boolean
+}
+
+const isSecret = (value: unknown): value is SecretLike =>
+  typeof value === 'object' && value !== null && 'expose' in value && 'wiped' in value && 'equals' in value
+
+/** Any two `Secret`s differ for `toEqual`. Our tests compare whole states, so this compares the secrets by their bytes. */
+function sameSecrets(one: unknown, other: unknown): boolean | undefined {
+  if (!isSecret(one) || !isSecret(other)) return undefined
+  return one.wiped || other.wiped ? one.wiped === other.wiped : one.equals(other)
+}
+
 // Files that share a process share `expect`, too.
 const shared = globalThis as { areBytesCompared?: true }
 if (shared.areBytesCompared === undefined) {
   shared.areBytesCompared = true
-  expect.addEqualityTesters([sameBytes])
+  expect.addEqualityTesters([sameBytes, sameSecrets])
 }
 
 // It would tell of misspelt matchers, which the compiler does.

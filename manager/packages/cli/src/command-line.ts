@@ -26,7 +26,7 @@ import {
   type OperatorCommand,
   type ParsedArguments,
 } from './flags/command.ts'
-import { describeDoubtfulValue, readStandardInput } from './flags/standard-input.ts'
+import { describeTrailingLineBreak, readStandardInput } from './flags/standard-input.ts'
 import { readTargetManager, targetManagerOptions } from './flags/target.ts'
 import { findMostSimilarName } from './help/similar-name.ts'
 import { checkAnswerWords } from './output/answer-words.ts'
@@ -158,7 +158,9 @@ async function runOperatorCommand(
   const target = command.isLocal === true ? '' : await meant()
   const readInput = async (maxBytes: number): Promise<Uint8Array> => {
     const input = await readStandardInput(maxBytes, streams.stdin)
-    const warning = command.readsValue === true ? describeDoubtfulValue(input, streams.stderr.isTTY === true) : null
+    // A script may have a reason for a line break at the end.
+    const isTypedValue = command.readsValue === true && streams.stderr.isTTY === true
+    const warning = isTypedValue ? describeTrailingLineBreak(input) : null
     if (warning !== null) streams.stderr.write(`${profile.command}: warning: ${warning}\n`)
     return input
   }

@@ -1,5 +1,4 @@
 import { resolve } from 'node:path'
-import { BLANK_VALUE_TEXT } from '@leastwise/base'
 import {
   ClusterError,
   createSecret,
@@ -58,8 +57,7 @@ async function openLockedPublisher(place: string, given: ParsedArguments, manage
   const directory = resolve(place)
   const warnings = new Set<string>()
   const onWarning = (warning: string): void => {
-    // The command has already warned of a blank value, when it read the value.
-    if (!warning.startsWith(BLANK_VALUE_TEXT)) warnings.add(withTrustCommands(warning))
+    warnings.add(withTrustCommands(warning))
   }
   const publisher = await openPublisher({ ...(await readPublisherOptions(directory, given)), onWarning })
   const sync = createRemotePublicationSync(publisher, manager, { warn: onWarning })

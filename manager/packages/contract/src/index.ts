@@ -290,6 +290,5 @@ export {
   type SecretRotationStage,
 } from './secrets/rotation-stage.ts'
 export type { SealedChange } from './secrets/sealed-value.ts'
-export { warnOfBlankValue } from './secrets/warn-of-blank-value.ts'
 export * from './system/index.ts'
 export * from './tasks/index.ts'

@@ -7,7 +7,6 @@ import {
   type RotateSecret,
   type SecretMethods,
   validateOptions,
-  warnOfBlankValue,
 } from '@leastwise/contract'
 import { createId } from '@leastwise/tokens/internal'
 import { systemRandom } from '@leastwise/tokens/node/internal'
@@ -41,7 +40,6 @@ export const createSecretRotateMethod =
       signal: until,
       prepare: async () => {
         checkArgument('secrets.rotate', 'change', change, 'a function')
-        warnOfBlankValue(secret, value)
         return await Promise.resolve({
           value,
           change: async () => {

@@ -280,7 +280,10 @@ describe('a manager with a sealed secret', () => {
       await expect(call()).rejects.toThrowCode('SECRET_SEALED')
     await expect(secrets.create({ name: 'x', sealed: Buffer.from('the password') })).rejects.toThrow(TypeError)
     await expect(secrets.create({ name: 'x', sealed, value: 'x' })).rejects.toThrow(TypeError)
-    expect(await secrets.create({ name: 'db', value: 'x', replace: true })).not.toHaveProperty('sealed')
+    await expect(secrets.create({ name: 'db', value: 'x', replace: true })).rejects.toThrowCode('SECRET_SEALED')
+    expect(secrets.inspect('db').sealed).toBe(true)
+    await secrets.remove('db')
+    expect(await secrets.create({ name: 'db', value: 'x' })).not.toHaveProperty('sealed')
     await expect(secrets.update('db', { sealed })).rejects.toThrowCode('USAGE')
   })
 

@@ -91,16 +91,6 @@ describe('the hint with secret seal', { timeout: 60_000 }, () => {
     await expectHealthy({ db: 'one' })
   })
 
-  it('seals a secret that a plain one has replaced', async () => {
-    const [{ manager, values, expectHealthy }, warnings] = [await openOperator(), collectWarnings()]
-    // A process warns only once for each name.
-    await run('secret seal resealed', {}, 'one')
-    await manager.secrets.create({ name: 'resealed', value: 'plain', replace: true })
-    await follow(warnings().join('\n'), 'secret seal', values, 'two')
-    expect(manager.secrets.inspect('resealed')).toMatchObject({ sealed: true, zones: ['pay'] })
-    await expectHealthy({ resealed: 'two' })
-  })
-
   it('changes the spelling of a name', async () => {
     const { manager, values, provoke, expectHealthy } = await openOperator()
     await run('secret seal db', {}, 'one')

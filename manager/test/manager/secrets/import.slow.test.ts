@@ -116,16 +116,16 @@ describe('secrets.import', () => {
     expect(manager.secrets.list({ name: 'NEW' })).toEqual([])
   })
 
-  it('warns if a # cuts a value, and not of a comment after a space or a quote', async () => {
-    const warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
-    const file = 'CUT=her#on\nGONE=#heron\nSPACED=her #on\nQUOTED="her#on"#note\nNONE=""#note\nLATER= # note'
-    const { warnings } = await manager.secrets.import(file, { skipEmpty: true })
-    expect(warnings).toEqual([expect.stringContaining('value of CUT (line 1), GONE (line 2); if')])
-    expect(warning).toHaveBeenCalledWith(warnings![0], { code: 'LEASTWISE_IMPORT_CUT' })
-    warning.mockRestore()
+  it('refuses a value that a # would cut, and takes a comment after a space or a quote', async () => {
+    const comments = 'SPACED=her #on\nQUOTED="her#on"#note\nNONE=""#note\nLATER= # note'
+    const importing = manager.secrets.import(`CUT=her#on\nGONE=#heron\n${comments}`, { skipEmpty: true })
+    await expect(importing).rejects.toThrowCode('USAGE')
+    await expect(importing).rejects.toThrow('value of CUT (line 1), GONE (line 2); put')
     writeFileSync(join(root, 'cut.env'), 'CUT=her#on')
-    const { stderr } = await operate(['secret', 'import', join(root, 'cut.env'), '--data', directory])
-    expect(stderr).toMatch(/warning: a # has ended the value of CUT/)
+    const { code, stderr } = await operate(['secret', 'import', join(root, 'cut.env'), '--data', directory])
+    expect([code === 0, stderr]).toEqual([false, expect.stringContaining('a # would end the value of CUT (line 1)')])
+    expect(manager.secrets.list({ name: 'CUT' })).toEqual([])
+    expect((await manager.secrets.import(comments, { skipEmpty: true })).created).toEqual(['SPACED', 'QUOTED'])
   })
 
   it('the command takes a file above the limit of other requests, and both ways refuse one above 32 MiB', async () => {

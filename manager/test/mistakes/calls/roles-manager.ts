@@ -112,15 +112,6 @@ entry('a remote manager whose list has two pages', async ({ watch }) => {
   await watch(CLUSTER).callManager(target, { path: 'status' })
 })
 
-entry('blank values', async ({ watch }) => {
-  const warnings = collectWarnings('LEASTWISE_BLANK_VALUE')
-  const before = warnings().length
-  await using manager = await watch(CLUSTER).openManager({ directory: tempDir(), listen })
-  await manager.secrets.create({ name: 'db', value: Buffer.from(' ') })
-  await manager.secrets.update('db', Buffer.from('  '))
-  expect(warnings()).toHaveLength(before + 2)
-})
-
 entry('a journal from the main entry point', async ({ watch }) => {
   const storage = { store: memoryStore(), unlockKey: [cluster.createUnlockKey()] }
   await using journal = await watch(CLUSTER).openJournal({ ...storage, initial: 0, evolve: (sum) => sum + 1 })

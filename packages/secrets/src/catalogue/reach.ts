@@ -69,30 +69,6 @@ export function checkReach(reach: Reach): Reach {
   return { ...(zones === undefined ? {} : { zones }), ...(services === undefined ? {} : { services }) }
 }
 
-/** Matches the fields that could be a misspelt `zones` or `services`. Most fields then need no full comparison. */
-const MAY_SPELL = { zones: /^[zones]{4,5}$/i, services: /^[services]{7,8}$/i } as const
-
-const sortedLettersOf = (name: string): string => name.toLowerCase().replace(/s$/, '').split('').sort().join('')
-
-/**
- * Refuses a field that is meant as a limit and would be ignored, such as `zone` or `Services`. Other fields pass.
- *
- * @throws TypeError
- */
-export function checkReachSpelling(command: Reach): void {
-  for (const [field, value] of Object.entries<unknown>({ ...command })) {
-    if (value === undefined || value === null) continue
-    for (const limit of ['zones', 'services'] as const) {
-      if (command[limit] !== undefined) continue
-      const isMisspelt = MAY_SPELL[limit].test(field) && sortedLettersOf(field) === sortedLettersOf(limit)
-      if (isMisspelt)
-        throw new TypeError(
-          `a secret has no field ${JSON.stringify(field)}; give ${limit} with a list of names, or leave it out`,
-        )
-    }
-  }
-}
-
 /** Copies only the fields `zones` and `services` of an object. The result is empty for an unrestricted secret. */
 export const reachOf = (reach: Reach): Reach => {
   const zones = readField(reach, 'zones')

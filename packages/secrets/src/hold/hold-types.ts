@@ -65,7 +65,7 @@ export interface Hold<Task extends AssignedTask> extends Disposable {
   readonly dropUnneeded: () => readonly string[]
   /**
    * Marks a task as ended on this worker, and wipes the secrets that no other task needs. A later set that still lists
-   * the task does not give it access again.
+   * the task does not give it access again. It throws `ID_INVALID` for an id that no task can have.
    */
   readonly release: (taskId: string) => void
   /**

@@ -1,14 +1,17 @@
 // A worker's secrets in memory. `hold-changes.ts` applies what the server sends, and `task-value.ts` decides which
 // value a task may read. A task that was released here reads nothing more, even if the server still lists it.
 
-import { checkStringOrNumber } from '@leastwise/base'
+import { FUNCTION, optional, type Rules, readOptions } from '@leastwise/base'
 import { checkSet, FRESH_CURSOR } from '../assignments/assignment-set.ts'
 import type { AssignedTask } from '../assignments/assignments.ts'
 import { SecretsError } from '../errors.ts'
+import { checkId } from '../limits.ts'
 import { applySet } from './hold-changes.ts'
 import { createHoldState, rotationValueIds } from './hold-state.ts'
 import type { Hold, HoldOptions } from './hold-types.ts'
 import { findTaskValue } from './task-value.ts'
+
+const OPTIONS: Rules<HoldOptions> = { allocate: optional(FUNCTION) }
 
 /**
  * Creates an empty {@link Hold}: a worker's in-memory store of the secrets that a manager has assigned to its tasks. It
@@ -37,8 +40,8 @@ import { findTaskValue } from './task-value.ts'
  * assert.equal(hold.size(), 0)
  * ```
  */
-export function createHold<Task extends AssignedTask>(options?: HoldOptions): Hold<Task> {
-  const state = createHoldState<Task>(options)
+export function createHold<Task extends AssignedTask>(options: HoldOptions = {}): Hold<Task> {
+  const state = createHoldState<Task>(readOptions('createHold', options, OPTIONS))
   const { values, tasks, grants, unneededIds, endedTasks, removeTask, wipeUnneeded } = state
   let cursor = FRESH_CURSOR
 
@@ -94,7 +97,7 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
       return valueIds.filter((valueId) => !valueIdsOfEndedTasks.has(valueId))
     },
     release: (taskId) => {
-      checkStringOrNumber('taskId', taskId)
+      checkId(taskId, 'task')
       if (!tasks.has(taskId)) return
       const valueIds = removeTask(taskId)
       endedTasks.set(taskId, valueIds)

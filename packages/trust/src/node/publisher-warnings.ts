@@ -1,4 +1,3 @@
-import { BLANK_VALUE_TEXT } from '@leastwise/base'
 import { isPem, type Policy } from '../admit/policy.ts'
 import { refusedWorkWarnings, replacedDigestWarnings } from '../publish/warnings.ts'
 import { changedWorkWarnings, revokedWorkWarnings } from '../publish/work-warnings.ts'
@@ -7,10 +6,7 @@ import { openImageKey } from './images/image-key.ts'
 import type { Publication } from './publication.ts'
 
 export function emitTrustWarning(message: string): void {
-  process.emitWarning(message, {
-    // A publisher passes warnings on as plain text. So that of `describeBlankValue` is recognized by its first words.
-    code: message.startsWith(BLANK_VALUE_TEXT) ? 'LEASTWISE_BLANK_VALUE' : 'LEASTWISE_TRUST',
-  })
+  process.emitWarning(message, { code: 'LEASTWISE_TRUST' })
 }
 
 /** Returns a warning for each key of a policy that cannot sign an image. */

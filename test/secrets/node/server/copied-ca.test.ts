@@ -15,13 +15,15 @@ async function setUp() {
   return { shared, ca, warnings: () => spy.mock.calls.map(([warning]) => String(warning)) }
 }
 
-it('a copy of the CA causes a warning that names the loss and the remedy', async () => {
-  const { shared, ca, warnings } = await setUp()
-  await using _secrets = await openSecrets({ ...shared, ca: { ...ca, evictions: async () => await ca.evictions() } })
-  expect(warnings()).toEqual([expect.stringMatching(/evicted node are never released;.*Object\.create\(ca\)/)])
+it('a copy of the CA is refused with the loss and the remedy', async () => {
+  const { shared, ca } = await setUp()
+  const opening = openSecrets({ ...shared, ca: { ...ca, evictions: async () => await ca.evictions() } })
+  await expect(opening).rejects.toThrow(TypeError)
+  await expect(opening).rejects.toThrow(/evicted node would never be released;.*Object\.create\(ca\)/)
+  expect(await shared.store.read('secrets', 0)).toEqual([])
 })
 
-it('the wrapper that the warning advises causes none, and releases the tasks of an evicted node', async () => {
+it('the wrapper that the error advises causes no warning, and releases the tasks of an evicted node', async () => {
   const { shared, ca, warnings } = await setUp()
   const wrapper = Object.assign(Object.create(ca) as typeof ca, { evictions: async () => await ca.evictions() })
   await using secrets = await openSecrets({ ...shared, ca: wrapper })

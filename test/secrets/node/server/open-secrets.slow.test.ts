@@ -39,12 +39,14 @@ describe('openSecrets', () => {
     await expect(secrets.remove('db')).rejects.toThrowCode('SECRET_UNKNOWN')
   })
 
-  it('warns of a blank value', async () => {
+  it('takes a value of only line ends as empty, and a space as a value', async () => {
     const { secrets } = await openCluster()
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-    onTestFinished(() => warn.mockRestore())
-    for (const value of ['\n', 'heron\n']) await secrets.put('db', value)
-    expect(warn.mock.calls).toEqual([[expect.stringContaining('blank for db'), { code: 'LEASTWISE_BLANK_VALUE' }]])
+    await secrets.put('db', 'heron\n')
+    for (const name of ['db', 'new'])
+      for (const value of ['\n', '\r\n', Buffer.from('\n\n')])
+        await expect(secrets.put(name, value)).rejects.toThrowCode('SECRET_VALUE_SIZE')
+    await secrets.put('placeholder', ' ')
+    expect(await secrets.list()).toMatchObject([{ sizeBytes: 6 }, { sizeBytes: 1 }])
   })
 
   it('keeps the zones of a secret, and refuses a misspelt or unset limit', async () => {

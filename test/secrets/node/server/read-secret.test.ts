@@ -59,7 +59,7 @@ describe('secrets.read', () => {
     await secrets.put('card', 'otter', { zones: ['pay'] })
     for (const peer of [null, node.nodeId, { nodeId: node.nodeId }, { ...node, clusterId: 'other' }])
       await expect(secrets.read(peer as never, 'card')).rejects.toThrow('give the result of identity.peerOf')
-    await expect(secrets.read(node, undefined as never)).rejects.toThrow('name is undefined')
+    await expect(secrets.read(node, undefined as never)).rejects.toThrow('name must be a string, but is undefined')
     for (const name of ['', '__proto__', 'x'.repeat(100_000)])
       await expect(secrets.read(node, name)).rejects.toThrowCode('SECRET_NAME_INVALID')
   })

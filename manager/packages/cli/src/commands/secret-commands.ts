@@ -1,4 +1,3 @@
-import { describeBlankValue } from '@leastwise/base'
 import {
   ClusterError,
   createSecret,
@@ -90,14 +89,9 @@ export const secretCommands: readonly OperatorCommand[] = [
     },
     show: (secret) => `${secret.id}  ${secret.name}  ${secret.sizeBytes} bytes`,
     notice: (secret) =>
-      [
-        secret.blank === true ? `warning: ${describeBlankValue(secret.name)}` : [],
-        secret.keptLimits === true
-          ? `the secret stays limited to ${formatSecretRestrictions(secret)}; to lift a limit, remove the secret and create it`
-          : [],
-      ]
-        .flat()
-        .join('; ') || null,
+      secret.keptLimits === true
+        ? `the secret stays limited to ${formatSecretRestrictions(secret)}; to lift a limit, remove the secret and create it`
+        : null,
   }),
   defineCommand(updateSecret, {
     name: 'secret update',

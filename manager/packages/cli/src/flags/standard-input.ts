@@ -1,4 +1,4 @@
-import { describeBlankValue, isBlankValue } from '@leastwise/base'
+import { isEmptyValue } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
 import { readHiddenInput } from './hidden-input.ts'
 
@@ -38,15 +38,9 @@ export async function readStandardInput(
 }
 
 /** `echo` and a terminal put a line break behind a password. A value of several lines, such as PEM, has its own. */
-function describeTrailingLineBreak(value: Uint8Array): string | null {
-  const isOneLine = value.length > 0 && value.indexOf(LINE_FEED) === value.length - 1
+export function describeTrailingLineBreak(value: Uint8Array): string | null {
+  const isOneLine = !isEmptyValue(value) && value.indexOf(LINE_FEED) === value.length - 1
   return isOneLine
     ? 'the value ends with a line break, which is a part of it; to leave it out, pipe from printf %s'
     : null
-}
-
-/** Returns the warning for the value of a secret, or null. A script may have a reason for a line break at the end. */
-export function describeDoubtfulValue(value: Uint8Array, isTerminal: boolean): string | null {
-  if (isBlankValue(value)) return describeBlankValue()
-  return isTerminal ? describeTrailingLineBreak(value) : null
 }

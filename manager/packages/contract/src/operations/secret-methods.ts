@@ -1,4 +1,3 @@
-import { BLANK_VALUE_TEXT, describeBlankValue } from '@leastwise/base'
 import type { SecretVersion } from '@leastwise/secrets/internal'
 import type { SecretAnswer, SecretDetails, SecretExplained } from '../answers/secrets.ts'
 import { joinJsonLines, type OperationCaller, type Place, type Reading } from '../calls/caller.ts'
@@ -8,8 +7,6 @@ import type { Grantee } from '../secrets/grantee.ts'
 import type { Receipt } from '../secrets/receipt.ts'
 import type { RotateSecret, RotationEnd } from '../secrets/rotation-stage.ts'
 import { hasSealedMember, toSealedFields } from '../secrets/sealed-value.ts'
-import { emitBlankWarning, prepareBlankWarning } from '../secrets/warn-of-blank-value.ts'
-import { warnOnce } from '../system/warn-once.ts'
 import {
   createSecret,
   explainSecret,
@@ -82,7 +79,8 @@ export interface SecretMethods<Where extends Place = 'here'> {
    * together have to fit into one log entry of 1 MiB.
    *
    * @param content - The content of the file, not its path.
-   * @throws ClusterError `USAGE` for a line that `dotenv` would skip, `INPUT_TOO_LARGE` above 32 MiB.
+   * @throws ClusterError `USAGE` for a line that `dotenv` would skip, or would cut at a `#` without a space before it.
+   * `INPUT_TOO_LARGE` above 32 MiB.
    * @throws SecretsError `SECRET_NAME_INVALID`, or `SECRET_VALUE_SIZE` for an empty value. The message names the lines.
    * `SECRET_EXISTS` if the import has `zone` or `grant`, and a secret of that name belongs to another zone or node.
    *
@@ -178,13 +176,7 @@ export const createSecretMethods = <Where extends Place>({
   follow,
 }: OperationCaller<Where>): Omit<SecretMethods<Where>, 'rotate'> => ({
   create: async (secret) => {
-    if (!hasSealedMember(secret)) {
-      const warnIfBlank = prepareBlankWarning(Reflect.get(Object(secret) as object, 'value'))
-      const { blank, ...created } = await call(createSecret, { keepsSame: true, isSealed: false }, secret)
-      if (blank === true) emitBlankWarning(describeBlankValue(created.name))
-      warnIfBlank(created.name)
-      return created
-    }
+    if (!hasSealedMember(secret)) return await call(createSecret, { keepsSame: true, isSealed: false }, secret)
     const { sealed, ...others } = secret
     if ('value' in others || 'from' in others)
       throw new TypeError('secrets.create: give only one of value, from and sealed')
@@ -192,19 +184,12 @@ export const createSecretMethods = <Where extends Place>({
   },
   update: async (secret, value, options = {}) => {
     const fields = hasSealedMember(value) ? toSealedFields('secrets.update', value.sealed) : { value, isSealed: false }
-    const warnIfBlank = prepareBlankWarning(value)
-    const updated = await call(updateSecret, { secret, ...fields }, options)
-    warnIfBlank(updated.name)
-    return updated
+    return await call(updateSecret, { secret, ...fields }, options)
   },
   import: async (content, options = {}) => {
     if (sizeOf(content) > MAX_ENV_FILE_BYTES)
       throw new ClusterError('INPUT_TOO_LARGE', `an .env file has at most ${MAX_ENV_FILE_BYTES} bytes; split the file`)
-    const imported = await call(importSecrets, { content }, options)
-    for (const warning of imported.warnings ?? [])
-      if (warning.startsWith(BLANK_VALUE_TEXT)) emitBlankWarning(warning)
-      else warnOnce('LEASTWISE_IMPORT_CUT', warning)
-    return imported
+    return await call(importSecrets, { content }, options)
   },
   grant: async (secret, to) => await call(grantSecret, { secret }, to),
   revoke: async (secret, from) => await call(revokeSecret, { secret }, from ?? {}),

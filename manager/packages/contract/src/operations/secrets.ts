@@ -87,7 +87,7 @@ export interface ImportedSecrets {
    * as `line N`, because it may be the end of a Base64 value.
    */
   readonly skipped?: readonly string[]
-  /** Names the variables whose value a `#` has cut. Absent if there are none. */
+  /** The warnings of the publisher, if the command `secret import` has sealed the values. Absent if there are none. */
   readonly warnings?: readonly string[]
 }
 
@@ -120,8 +120,6 @@ export const createSecret: CallOperation<
     },
   SecretAnswer & {
     readonly keptLimits?: true
-    /** Present if the source has given a value of only white space. */
-    readonly blank?: true
   }
 > = {
   path: 'secret/create',

@@ -1,4 +1,3 @@
-import { isBlankValue } from '@leastwise/base'
 import {
   ClusterError,
   createSecret,
@@ -25,7 +24,6 @@ import {
   secretHasValue,
   listSecrets as secretsIn,
   secretVersions,
-  validValuesOf,
 } from '@leastwise/secrets/internal'
 import { generateSignedHistory } from '../keys/signed-history.ts'
 import { buildGrantSecretCommands, buildRevokeSecretCommands, findGrantTarget } from '../secrets/change-grants.ts'
@@ -114,9 +112,6 @@ const createRevokeHandler = ({ store, presence, now }: OperationContext): Operat
       : { ...answer, nothingRevoked: true as const }
   })
 
-const hasBlankValue = (state: ClusterState, id: string): boolean =>
-  validValuesOf(state.secrets, id).some(({ value }) => value.expose(isBlankValue))
-
 export function createSecretHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, eraser, conditions, now, keys, presence } = context
   /** Commits the commands for a secret, and returns the updated secret. */
@@ -145,8 +140,7 @@ export function createSecretHandlers(context: OperationContext): readonly Operat
   return [
     defineHandler(createSecret, async (secret) => {
       const { id, keptLimits } = await createSecretOrReuseIdentical(context, unmaskSecret(store, secret))
-      const blank = secret.from !== undefined && hasBlankValue(store.state(), id)
-      return { ...toSecretAnswer(store.state(), id), ...(keptLimits && { keptLimits }), ...(blank && { blank }) }
+      return { ...toSecretAnswer(store.state(), id), ...(keptLimits && { keptLimits }) }
     }),
     defineHandler(updateSecret, async ({ value, keep, expiresInMs, ...given }) => {
       if (keep !== undefined && keep > MAX_KEPT_VALUES)

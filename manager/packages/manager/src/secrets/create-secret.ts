@@ -5,7 +5,6 @@ import {
   type NewSecret,
   type OperationHandlerInput,
   type SealedChange,
-  warnOnce,
 } from '@leastwise/contract'
 import { parseZone } from '@leastwise/identity/internal'
 import { checkReach, type Reach, reachOf, secretByName, secretHasValue } from '@leastwise/secrets/internal'
@@ -70,12 +69,15 @@ async function commitNewSecret(
     throw new ClusterError('USAGE', 'a secret has a value or a source; leave one of them out')
   const id = createId(systemRandom)
   let reach = given
-  let isUnsealed = false as boolean
   const taken = await sources.takeForSecret(from ?? null, labels)
   const content = taken.values[0] ?? { value, labels }
   const made = store.commit(({ secrets, sealed }) => {
     const before = replace ? secretByName(secrets, name) : null
-    isUnsealed = before !== null && !isSealed && isSealedSecret({ sealed }, before.id)
+    if (before !== null && !isSealed && isSealedSecret({ sealed }, before.id))
+      throw new ClusterError(
+        'SECRET_SEALED',
+        'the secret is sealed, and managers could read a plain value in its place; use secret seal, or remove the secret first',
+      )
     // A zone or service restriction that the request omits is kept. A new value must not reach more tasks than the old
     // one by mistake.
     reach = { ...reachOf(before ?? {}), ...given }
@@ -91,11 +93,6 @@ async function commitNewSecret(
     ]
   })
   await taken.settle(made)
-  if (isUnsealed)
-    warnOnce(
-      'LEASTWISE_SECRET_UNSEALED',
-      `a plain secret has replaced the sealed secret ${name}, and managers can read it; to seal another value, run secret seal ${name} --replace --trust DIR --zone ZONE`,
-    )
   if (replace) await eraser.eraseSoon()
   return { id, keptLimits: Object.keys(reach).length > Object.keys(given).length }
 }

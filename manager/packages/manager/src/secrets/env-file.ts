@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
+import { isEmptyValue } from '@leastwise/base'
 import { ClusterError, decodeText, MAX_ENV_FILE_BYTES } from '@leastwise/contract'
 import { MAX_SECRET_BYTES, SecretsError } from '@leastwise/secrets/internal'
 
@@ -71,7 +72,7 @@ export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[
         else {
           const [name, value] = found
           entries.set(name, { name, value, line, isCut: isCutByComment(text, value) })
-          if (value !== '' && withValue.add(name).size > MAX_IMPORTED_SECRETS) throw tooManyVariablesError()
+          if (!isEmptyValue(value) && withValue.add(name).size > MAX_IMPORTED_SECRETS) throw tooManyVariablesError()
         }
       }
       line += statement.split('\n').length - 1

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { describeBlankValue, isBlankValue } from '@leastwise/base'
+import { isEmptyValue } from '@leastwise/base'
 import {
   ClusterError,
   type Grantee,
@@ -75,7 +75,7 @@ function checkEntries(entries: readonly EnvEntry[], prefix: string): void {
       'SECRET_NAME_INVALID',
       `a secret name has at most 64 characters including any prefix, with a letter or digit at both ends; rename ${describeEntries(invalid)}`,
     )
-  const unfit = entries.filter(({ value }) => value === '' || Buffer.byteLength(value) > MAX_SECRET_BYTES)
+  const unfit = entries.filter(({ value }) => isEmptyValue(value) || Buffer.byteLength(value) > MAX_SECRET_BYTES)
   if (unfit.length > 0)
     throw new SecretsError(
       'SECRET_VALUE_SIZE',
@@ -181,26 +181,24 @@ export async function readImportedValues(
 ): Promise<
   { readonly values: readonly { readonly name: string; readonly value: Uint8Array }[] } & Pick<
     ImportedSecrets,
-    'skipped' | 'warnings'
+    'skipped'
   >
 > {
   const all = await readEnvFile(content)
-  const entries = all.filter(({ value }) => value !== '' || !skipEmpty)
+  const cutEntries = all.filter(({ isCut }) => isCut)
+  if (cutEntries.length > 0)
+    throw new ClusterError(
+      'USAGE',
+      `a # would end the value of ${describeEntries(cutEntries)}; put the value in quotes, or put a space before a comment`,
+    )
+  const entries = skipEmpty ? all.filter(({ value }) => !isEmptyValue(value)) : all
   checkEntries(entries, prefix)
   const values = entries.map(({ name, value }) => ({ name: prefix + name, value: new TextEncoder().encode(value) }))
-  const cut = all.filter(({ isCut }) => isCut)
-  const blank = entries.filter(({ value }) => isBlankValue(value))
-  const warning = `a # has ended the value of ${describeEntries(cut)}; if the # belongs to the value, put the value in quotes and import again`
-  const warnings = [
-    ...(cut.length === 0 ? [] : [warning]),
-    ...(blank.length === 0 ? [] : [describeBlankValue(describeEntries(blank))]),
-  ]
-  const read = warnings.length === 0 ? { values } : { values, warnings }
-  if (!skipEmpty) return read
+  if (!skipEmpty) return { values }
   const skipped = all.flatMap(({ name, value, line }) =>
-    value !== '' ? [] : SAFE_TO_ECHO_NAME_PATTERN.test(name) ? name : `line ${line}`,
+    !isEmptyValue(value) ? [] : SAFE_TO_ECHO_NAME_PATTERN.test(name) ? name : `line ${line}`,
   )
-  return { ...read, skipped }
+  return { values, skipped }
 }
 
 /** Creates or updates a secret for each variable of an .env file, in one commit. */

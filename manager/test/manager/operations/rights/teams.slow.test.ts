@@ -248,46 +248,31 @@ it('the audit trail names a program without arguments or secrets, and finds the 
   for (const target of [id.slice(0, 3), 'we', '']) expect(await operationsOf({ target })).toEqual([])
 })
 
-it('each way to store a blank value gives one warning', { timeout: 60_000 }, async () => {
+it('each way to store a value refuses one of only line ends', { timeout: 60_000 }, async () => {
   const [files, trust] = [join(tempDir(), 'files'), join(tempDir(), 'trust')]
   mkdirSync(files, { mode: 0o700 })
-  writeFileSync(join(files, 'blank'), ' \n', { mode: 0o600 })
+  writeFileSync(join(files, 'empty'), '\r\n', { mode: 0o600 })
   const { manager, data } = await openOperatorRig({ sources: { files: directorySource(files) } })
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-  onTestFinished(() => warn.mockRestore())
   await operate(['trust', 'init', trust, '--zone', 'pay'])
-  const warningsOf = async (line: string, input: Uint8Array | string) => {
-    const { code, stderr } = await operate(['secret', ...line.split(' '), '--data', data], input)
-    expect(code, stderr).toBe(0)
-    return stderr.split('is blank').length - 1
+  await manager.secrets.create({ name: 'db', value: ' ' })
+  for (const [line, input, code] of [
+    ['create new', '\n', 'SECRET_VALUE_SIZE'],
+    ['create db --replace', '\n', 'SECRET_VALUE_SIZE'],
+    ['update db', '\r\n', 'SECRET_VALUE_SIZE'],
+    ['create followed --from files:empty', '', 'SECRET_VALUE_SIZE'],
+    ['import -', 'A="\\n"\nB=b\n', 'SECRET_VALUE_SIZE'],
+    [`import - --trust ${trust}`, 'C="\\n"\n', 'SECRET_VALUE_SIZE'],
+    [`seal sealed --trust ${trust}`, '\n', 'SEALED_VALUE_SIZE'],
+  ] as const) {
+    const { stderr } = await operate(['secret', ...line.split(' '), '--data', data], input)
+    expect(stderr, line).toContain(code)
   }
-  expect(await warningsOf('create db', '\n')).toBe(1)
-  for (const blank of ['\r\n', ' \t', '\ufeff\u00a0\n', Buffer.from('\ufeff\r\n', 'utf16le')])
-    expect(await warningsOf('update db --json', blank)).toBe(1)
-  for (const value of [' a\n', Buffer.alloc(4), Uint8Array.of(0xff)])
-    expect(await warningsOf('update db', value)).toBe(0)
-  expect(await warningsOf(`seal sealed --trust ${trust}`, '\n')).toBe(1)
-  expect(await warningsOf('import -', 'A=" "\nB=b\n')).toBe(1)
-  expect(await warningsOf(`import - --trust ${trust}`, 'C="\\n"\n')).toBe(1)
 
-  await manager.secrets.create({ name: 'one', value: ' ' })
-  for (const value of [Buffer.from('\n'), 'heron', '\n']) await manager.secrets.update('db', value)
-  await manager.secrets.rotate('B', { value: '\n', change: async () => undefined })
-  for (const value of [' ', 'heron', ' ']) await manager.secrets.import(`D="${value}"`)
+  const change = vi.fn<() => Promise<void>>()
+  await expect(manager.secrets.rotate('db', { value: '\n', change })).rejects.toThrowCode('SECRET_VALUE_SIZE')
+  expect(change).not.toHaveBeenCalled()
   const publisher = await openPublisher({ directory: trust, wrapper: clearWrapper })
-  await publisher.seal({ zone: 'pay', name: 'own', value: '\n' })
-  await manager.secrets.create({ name: 'followed', from: 'files:blank' })
-  expect(await warningsOf('create second --from files:blank', '')).toBe(1)
-  const blank = warn.mock.calls.filter(([, options]) => JSON.stringify(options) === '{"code":"LEASTWISE_BLANK_VALUE"}')
-  expect(blank.map(([text]) => /for (.*): it has/.exec(String(text))?.[1])).toEqual([
-    'one',
-    'db',
-    'db',
-    'B',
-    expect.stringContaining('D'),
-    expect.stringContaining('D'),
-    'own',
-    'files:blank',
-    'followed',
-  ])
+  await expect(publisher.seal({ zone: 'pay', name: 'own', value: '\n' })).rejects.toThrowCode('SEALED_VALUE_SIZE')
+  expect(await manager.secrets.import('A="\\n"', { skipEmpty: true })).toMatchObject({ created: [], skipped: ['A'] })
+  expect(manager.secrets.list()).toMatchObject([{ name: 'db', valueVersion: 1 }])
 })

@@ -1,7 +1,7 @@
 // Decides the calls that share one write. Each call sees the events of those before it, and a refused call leaves no
 // event behind. Nothing is stored or resolved here, so the same calls can be decided again after a lost race.
 
-import type { Decide } from './state-types.ts'
+import { type Decide, EMPTY_RECORD } from './state-types.ts'
 
 /** A record takes no further call above this length. That bounds its size, and the time for which it is decided. */
 const MAX_SHARED_LENGTH = 96 * 1024
@@ -13,6 +13,8 @@ export interface Decision<State, Event> {
   readonly json: string
   /** The state after the events. */
   readonly state: State
+  /** Whether a store needs a record for this decision. That may be so even without events. */
+  readonly needsRecord: boolean
   /** The number of calls that were not refused. */
   readonly accepted: number
 }
@@ -61,6 +63,7 @@ export function decideCalls<State, Event>(
   /** The JSON of `events`, without the brackets. */
   let eventsJson = ''
   let accepted = 0
+  let needsRecord = false
 
   const addEvents = (callEvents: readonly Event[]): void => {
     // These two steps may throw, so they come before anything is added.
@@ -77,10 +80,12 @@ export function decideCalls<State, Event>(
       const callEvents = call.request.kind === 'read' ? [] : call.request.decide(state)
       if (callEvents.length > 0) addEvents(callEvents)
       accepted += 1
-      outcomes.push({ call, state, writes: isRewrite || callEvents.length > 0 })
+      const callNeedsRecord = callEvents.length > 0 || callEvents === EMPTY_RECORD
+      needsRecord ||= callNeedsRecord
+      outcomes.push({ call, state, writes: isRewrite || callNeedsRecord })
     } catch (refusal) {
       outcomes.push({ call, refusal })
     }
   }
-  return { events, json: `[${eventsJson}]`, state, accepted, outcomes }
+  return { events, json: `[${eventsJson}]`, state, needsRecord, accepted, outcomes }
 }

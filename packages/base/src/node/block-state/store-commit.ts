@@ -95,10 +95,10 @@ async function commitGroup<State, Event>(
     if (nextDecision === 'first') nextDecision = 'repeated'
     else earlyClaims.noteRepeatedDecision(beganAt)
 
-    if (decision.events.length === 0) {
+    if (!decision.needsRecord) {
       if (onlyReads) return 'done'
-      // A change without events still needs the fence. For example, a task's grant that has timed out must not arrive
-      // after a release of that task, which has found nothing to release.
+      // A change without events still needs the fence. For example, the creation of a secret that has timed out must not
+      // arrive after a removal, which has found nothing to remove.
       if ((await writer.fence()) === 'overtaken') continue
       return 'done'
     }

@@ -7,7 +7,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { createSerialQueue } from '@leastwise/base'
+import { createSerialQueue, DIRECTORY, optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { hasProcFile } from '@leastwise/base/node'
 import { SecretsError } from '../../errors.ts'
 import type { ExchangeableMount } from '../../ports.ts'
@@ -17,7 +17,7 @@ import { placingFault } from '../system-error.ts'
 import { findProgram } from '../system-programs.ts'
 import { SOCKET_SUFFIX, wipeAbandonedRoots, wipeOtherRoots } from '../tmpfs/abandoned-roots.ts'
 import { chooseTmpfs } from '../tmpfs/choose-tmpfs.ts'
-import { openTmpfsMount, type TmpfsMount } from '../tmpfs/tmpfs-mount.ts'
+import { openTmpfsMount, TMPFS_MOUNT_OPTIONS, type TmpfsMount } from '../tmpfs/tmpfs-mount.ts'
 
 /** A directory for secret files (a delivery root) that is wiped when this process ends. */
 export interface ProcessRoot {
@@ -42,6 +42,12 @@ export interface ProcessRootOptions {
   readonly reach: 'owner' | 'tasks'
   /** A fixed name for the directory in `tmpfs`. Its content is wiped, so no other process may use that name. */
   readonly name?: string
+}
+
+const OPTIONS: Rules<ProcessRootOptions> = {
+  tmpfs: optional(DIRECTORY),
+  reach: TMPFS_MOUNT_OPTIONS.reach,
+  name: optional(STRING),
 }
 
 /** The kernel's limit for the path of a socket, without the final zero byte. */
@@ -183,6 +189,6 @@ const holdInMemory = /* @__PURE__ */ createRootPool<ProcessRoot['mount']>(
  * directories of dead processes.
  */
 export const holdProcessRoot = async (options: ProcessRootOptions): Promise<ProcessRoot> => {
-  const { reach, tmpfs, name } = options
+  const { reach, tmpfs, name } = readOptions('holdProcessRoot', options, OPTIONS)
   return await holdInMemory([reach, tmpfs, name], async () => await openRoot(tmpfs, reach, name))
 }

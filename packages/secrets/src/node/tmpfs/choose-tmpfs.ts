@@ -2,11 +2,11 @@
 // falls back to a disk.
 
 import { dirname } from 'node:path'
-import { checkShape } from '@leastwise/base'
+import { DIRECTORY, optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { SecretsError } from '../../errors.ts'
 import { checkId } from '../../limits.ts'
 import type { ExchangeableMount } from '../../ports.ts'
-import { openTmpfsMount, type TmpfsMount, type TmpfsMountOptions } from './tmpfs-mount.ts'
+import { openTmpfsMount, TMPFS_MOUNT_OPTIONS, type TmpfsMount, type TmpfsMountOptions } from './tmpfs-mount.ts'
 
 /** Options of {@link chooseTmpfs}. */
 export interface ChooseTmpfsOptions extends TmpfsMountOptions {
@@ -16,13 +16,20 @@ export interface ChooseTmpfsOptions extends TmpfsMountOptions {
   readonly directory?: string
 }
 
+const OPTIONS: Rules<ChooseTmpfsOptions> = /* @__PURE__ */ (() => ({
+  name: { ...STRING, expected: "a string, such as the node's id" },
+  directory: optional(DIRECTORY),
+  ...TMPFS_MOUNT_OPTIONS,
+}))()
+
 /**
  * Returns the paths that {@link chooseTmpfs} tries for a worker's secret files, in order. That is only `directory` if
  * it is given. Otherwise it is a path in `/dev/shm`, and then one in `/run/user/UID`.
  *
  * @throws {@link SecretsError} `ID_INVALID` if `name` is not safe in a file name.
  */
-export function tmpfsCandidates({ name, directory }: ChooseTmpfsOptions, uid: number): readonly string[] {
+export function tmpfsCandidates(options: ChooseTmpfsOptions, uid: number): readonly string[] {
+  const { name, directory } = readOptions('tmpfsCandidates', options, OPTIONS)
   checkId(name, 'node')
   if (directory !== undefined) return [directory]
   return [`/dev/shm/leastwise-${uid}-${name}`, `/run/user/${uid}/leastwise-${name}`]
@@ -50,12 +57,12 @@ export function tmpfsCandidates({ name, directory }: ChooseTmpfsOptions, uid: nu
  * ```
  */
 export function chooseTmpfs(options: ChooseTmpfsOptions): ExchangeableMount & TmpfsMount {
-  checkShape('options', options, 'name', "{ name }, such as the node's id")
+  const { reach = 'owner', ...place } = readOptions('chooseTmpfs', options, OPTIONS)
   const failures: SecretsError[] = []
-  const candidates = tmpfsCandidates(options, process.geteuid?.() ?? 0)
+  const candidates = tmpfsCandidates(place, process.geteuid?.() ?? 0)
   for (const candidate of candidates) {
     try {
-      return openTmpfsMount(candidate, options)
+      return openTmpfsMount(candidate, { reach })
     } catch (error) {
       if (!(error instanceof SecretsError)) throw error
       failures.push(error)

@@ -4,7 +4,7 @@
 // A change has three steps. The new file is saved under a temporary name. Its digest is then signed and published, in
 // the list of the role `targets` (`TOP`). Last, the file is settled, which means that it gets its final name.
 
-import { checkOptions } from '@leastwise/base'
+import { readOptions, STRING } from '@leastwise/base'
 import { type KeyWrapper, parseZone } from '@leastwise/identity/internal'
 import { TrustError } from '../../errors.ts'
 import { withTargets } from '../../publish/bodies.ts'
@@ -14,7 +14,6 @@ import type { Publication } from '../publication.ts'
 import { listOf, TOP } from '../published-lists.ts'
 import { createValueCalls } from './sealed-values.ts'
 import type { Sealer } from './sealer-types.ts'
-import { TYPES } from './sealing-options.ts'
 import { type PublishChanges, requireZone } from './target-changes.ts'
 import { openZoneFiles, type ZoneFiles } from './zone-files.ts'
 import { createZoneKeyCalls } from './zone-keys.ts'
@@ -63,7 +62,7 @@ export function createSealer({ directory, wrapper, change, whenPublished, saveWh
     ...createZoneKeyCalls(publish, saveWhenSigned),
     ...createValueCalls(publish, warn),
     sealedFiles: async (options) => {
-      const { zone } = checkOptions('sealedFiles', options, { zone: 'a string' }, TYPES)
+      const { zone } = readOptions('sealedFiles', options, { zone: STRING })
       const files = filesOf(zone)
       await settle(zone)
       return await whenPublished(async (published) => {

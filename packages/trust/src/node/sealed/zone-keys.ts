@@ -9,7 +9,7 @@
 //
 // The second argument of `publish` names one secret. It is `undefined` here, so all files of the zone may change.
 
-import { checkOptions, formatHex } from '@leastwise/base'
+import { BOOLEAN, checkArgument, formatHex, optional, readOptions, STRING } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'
 import { TrustError } from '../../errors.ts'
 import {
@@ -24,9 +24,11 @@ import type { Publication } from '../publication.ts'
 import { type AgeKey, createAgeKey, decrypt, encrypt, encryptIdentity, isRecipient } from './age.ts'
 import { formatReaderKey } from './reader-key.ts'
 import type { Sealer } from './sealer-types.ts'
-import { checkNamed, TYPES } from './sealing-options.ts'
+import { checkNamed } from './sealing-options.ts'
 import { type PublishChanges, requireZone, type TargetChange, toSecretTarget, toZoneTarget } from './target-changes.ts'
 import type { ZoneFiles } from './zone-files.ts'
+
+const ZONE_OPTIONS = { zone: STRING, rescue: optional(STRING), replace: optional(BOOLEAN), newKey: optional(BOOLEAN) }
 
 async function requireZoneKey(files: ZoneFiles, zone: SignedZone): Promise<string> {
   const identity = await files.findKey(zone)
@@ -119,21 +121,11 @@ export function createZoneKeyCalls(
     // - A new zone gets its first key.
     // - With the same rescue key, nothing changes, unless `newKey` asks for a new zone key.
     // - Another rescue key needs `replace`. The zone then gets a new key, because the former rescue key has a copy.
-    createZone: async (options) => {
-      const types = {
-        zone: 'a string',
-        rescue: 'a string',
-        replace: 'true or false?',
-        newKey: 'true or false?',
-      } as const
-      checkOptions(
-        'createZone',
-        options,
-        (options as typeof options | undefined)?.newKey === true ? { ...types, rescue: 'a string?' } : types,
-        TYPES,
-      )
+    createZone: async (givenOptions) => {
+      const options = readOptions('createZone', givenOptions, ZONE_OPTIONS)
       const { zone, newKey = false } = options
       // Only with `newKey` may the rescue key be left out. The zone then keeps its present one.
+      if (!newKey) checkArgument('createZone', 'rescue', options.rescue, STRING)
       const given = options.rescue?.trim()
       if (given !== undefined && !(await isRecipient(given)))
         throw new TrustError('KEY_INVALID', 'the rescue key is not a public key of age; give what age-keygen -y prints')

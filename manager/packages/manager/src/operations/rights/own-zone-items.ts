@@ -26,9 +26,7 @@ const WORK = [
   'templates',
 ] as const
 
-export const SECRET = only<
-  Contract.SecretDetails & { readonly blank?: true; readonly keptLimits?: true; readonly nothingRevoked?: true }
->(
+export const SECRET = only<Contract.SecretDetails & { readonly keptLimits?: true; readonly nothingRevoked?: true }>(
   (secret, view) => isLimitedToZone(view, secret),
   fields(
     [
@@ -45,7 +43,6 @@ export const SECRET = only<
       'zones',
       'services',
       'grants',
-      'blank',
       'keptLimits',
       'nothingRevoked',
     ],

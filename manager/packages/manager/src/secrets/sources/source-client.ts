@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
-import { type Clock, createBackoff, isBlankValue, isError } from '@leastwise/base'
-import { asError, errorCodeOf, warnOfBlankValue } from '@leastwise/contract'
+import { type Clock, createBackoff, isEmptyValue, isError } from '@leastwise/base'
+import { asError, errorCodeOf } from '@leastwise/contract'
 import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets/internal'
 import { wipeAllSecrets } from '../../sources/grouped-source.ts'
 import type { LeasingSource, ReadingSource, SecretSource } from '../../sources/secret-source.ts'
@@ -90,10 +90,10 @@ function validateSourceValue(result: Error | Secret | undefined): Error | Secret
   if (isError(result)) return sanitizeSourceError(result)
   if (typeof result?.expose !== 'function') return sourceFailedError('the source gave no Secret; correct the source')
   if (result.wiped) return sourceFailedError('the source gave a wiped Secret; let it return a new one each time')
-  const { sizeBytes } = result
-  if (sizeBytes > 0 && sizeBytes <= MAX_SECRET_BYTES) return result
+  const isEmpty = result.expose(isEmptyValue)
+  if (!isEmpty && result.sizeBytes <= MAX_SECRET_BYTES) return result
   result[Symbol.dispose]()
-  const size = sizeBytes === 0 ? 'is empty' : `has over ${MAX_SECRET_BYTES} bytes`
+  const size = isEmpty ? 'is empty' : `has over ${MAX_SECRET_BYTES} bytes`
   return new SecretsError('SECRET_VALUE_SIZE', `the value at the source ${size}; correct it there`)
 }
 
@@ -122,13 +122,6 @@ function createReadingMethods(
     wipeAllSecrets(valid)
     throw asError(busy)
   }
-  /** A source is read again and again, so a path warns only when its value becomes blank. */
-  const blankPaths = new Set<string>()
-  const noteValue = (from: string, bytes: Uint8Array): void => {
-    if (!blankPaths.has(from)) warnOfBlankValue(from, bytes)
-    if (isBlankValue(bytes)) blankPaths.add(from)
-    else blankPaths.delete(from)
-  }
   return {
     kind: 'reading',
     groupOf,
@@ -138,15 +131,7 @@ function createReadingMethods(
       const results = await pace
         .inTurn(isUrgent ? null : groupOf(froms[0] ?? ''), { send, discard: wipeAllSecrets })
         .catch(sanitizeSourceError)
-      const values = new Map(
-        froms.map((from, at) => [from, isError(results) ? results : validateSourceValue(results[at])]),
-      )
-      for (const [from, value] of values)
-        if (!isError(value))
-          value.expose((bytes) => {
-            noteValue(from, bytes)
-          })
-      return values
+      return new Map(froms.map((from, at) => [from, isError(results) ? results : validateSourceValue(results[at])]))
     },
   }
 }

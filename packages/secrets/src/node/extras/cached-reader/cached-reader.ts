@@ -1,3 +1,4 @@
+import { ANYTHING, having, type Rules, readOptions } from '@leastwise/base'
 import { LRUCache } from 'lru-cache'
 import type { Clock, SecretReader } from '../../../ports.ts'
 import type { Secret } from '../../../secret.ts'
@@ -13,6 +14,9 @@ export interface CachedReaderOptions {
   readonly maxBytes: number
   readonly clock: Pick<Clock, 'now'>
 }
+
+/** A wrong limit is a `RangeError`, which `cachedReader` throws itself. */
+const OPTIONS: Rules<CachedReaderOptions> = { ttlMs: ANYTHING, maxBytes: ANYTHING, clock: having('now', 'a clock') }
 
 /** A {@link SecretReader} that caches values, with limits on their total size and their age. */
 export interface CachedReader extends SecretReader, Disposable {
@@ -33,7 +37,8 @@ export interface CachedReader extends SecretReader, Disposable {
  *
  * @throws RangeError if a limit is not a positive whole number.
  */
-export function cachedReader(reader: SecretReader, { ttlMs, maxBytes, clock }: CachedReaderOptions): CachedReader {
+export function cachedReader(reader: SecretReader, settings: CachedReaderOptions): CachedReader {
+  const { ttlMs, maxBytes, clock } = readOptions('cachedReader', settings, OPTIONS)
   for (const limit of [ttlMs, maxBytes]) {
     if (!Number.isSafeInteger(limit) || limit < 1)
       throw new RangeError('expected ttlMs and maxBytes as positive whole numbers')
