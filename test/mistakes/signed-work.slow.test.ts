@@ -24,7 +24,7 @@ for (const [what, change, accepts] of [
   [
     'a secret that the signers have not permitted',
     { wants: { secrets: ['root'] } },
-    { 'wants: omitted, undefined, misspelt': 'warns', 'wants.secrets: omitted, empty': 'optional' },
+    { 'wants.secrets: omitted, empty': 'optional' },
   ],
   ['a variable that the signers have not permitted', { fields: { env: { LD_PRELOAD: 'x' } } }, optional('fields')],
 ] as const)
@@ -87,7 +87,7 @@ decision('publisher.sign keeps work from other zones', async () => {
       await publisher.sign({ backup: { command: work.command, may: work.may, ...limit } })
       return admit(await verified(), task, { zone: 'web' }, Date.now()).allowed
     },
-    accepts: { 'zone: omitted, undefined': 'optional' },
+    accepts: { 'zone: omitted': 'optional' },
   }
 })
 
@@ -105,7 +105,7 @@ for (const [field, bad, good] of [
         await publisher.setPolicy({ rules: [{ signers: ['targets'], ...limit }] })
         return admit(await verified(), task, { zone: 'pay' }, Date.now() + 2000).allowed
       },
-      accepts: { [`${field}: omitted, undefined`]: 'optional' },
+      accepts: { [`${field}: omitted`]: 'optional' },
     }
   })
 
@@ -121,9 +121,8 @@ decision('publisher.sign ties work to the content of its files', async () => {
     },
     nested: ['files'],
     accepts: {
-      'files: omitted, undefined': 'optional',
+      'files: omitted': 'optional',
       'files./bin/backup: omitted': 'optional',
-      'files./bin/backup: undefined': 'warns',
     },
   }
 })

@@ -228,5 +228,7 @@ function partsFor(dialect: DialectName, files: ReadonlyMap<string, string>): For
     ...{ source, memory, asked, clock: NOW, kept: null },
     now: () => parts.clock,
   }
+  // `createTrust` refuses enumerable fields that it does not know.
+  for (const name of ['asked', 'clock', 'kept']) Object.defineProperty(parts, name, { enumerable: false })
   return parts
 }

@@ -14,9 +14,10 @@ import { createSealingZone, writeFiles } from './sealing-support.ts'
 
 /** After this many further writes, each write of a publisher fails, as if its process had been killed. */
 const writes = vi.hoisted(() => ({ left: Infinity }))
-vi.mock(import('../../packages/trust/src/node/replace-file.ts'), async (original) => {
-  const { replaceFile } = await original()
+vi.mock(import('../../packages/trust/src/node/publisher-files.ts'), async (original) => {
+  const { replaceFile, ...others } = await original()
   return {
+    ...others,
     replaceFile: async (...given: Parameters<typeof replaceFile>) => {
       writes.left -= 1
       if (writes.left < 0) throw new Error('killed')

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import fs, { cpSync, readFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
@@ -100,17 +101,28 @@ describe('processes that share the file of what a node has seen', () => {
   })
 })
 
-it('a file that can no longer be read is replaced', requires('POSIX'), async () => {
+it('a file that cannot be read is not replaced, with or without an earlier load', requires('POSIX'), async () => {
   const file = join(tempDir(), 'seen')
   const { memory } = systemTrust({ file })
   await memory.load()
   // Not even root can read a link to itself.
   fs.symlinkSync(file, file)
+  for (const { save } of [memory, systemTrust({ file }).memory])
+    await expect(save(Uint8Array.of(1))).rejects.toThrowCode('STATE_FAILED')
+  expect(fs.readlinkSync(file)).toBe(file)
+})
+
+it('a pipe in place of the file is replaced', requires('POSIX'), async () => {
+  const file = join(tempDir(), 'seen')
+  const { memory } = systemTrust({ file })
+  await memory.load()
+  execFileSync('mkfifo', [file])
   await memory.save(Uint8Array.of(1))
   expect(await memory.load()).toEqual(Uint8Array.of(1))
 })
 
 it.each([
+  ['the permission', Object.assign(new Error('permission denied'), { code: 'EACCES' })],
   ['a descriptor', Object.assign(new Error('too many open files'), { code: 'EMFILE' })],
   ['memory', new RangeError('Array buffer allocation failed')],
 ])('a file is not replaced if the process lacks %s to read it', async (_, shortage) => {

@@ -1,4 +1,4 @@
-import { checkAwaited, tagOf, warnUnchecked } from '@leastwise/base'
+import { checkAwaited, tagOf, wrongArgument } from '@leastwise/base'
 import { type ExactFields, type Setting, settingsOf } from './exact-fields.ts'
 import { excessOf, type Permissions } from './permissions.ts'
 import type { Statement } from './statement.ts'
@@ -23,8 +23,8 @@ const allowsReload = (statement: Statement | undefined): boolean =>
 function checkRequest(wants: unknown, fields: unknown): void {
   checkAwaited('task.wants', wants)
   checkAwaited('task.fields', fields)
-  if (wants === undefined || tagOf(wants) === 'Map')
-    warnUnchecked('admit: task.wants is no plain object, so no resource is checked; give {} if the task requests none')
+  if (wants === undefined || wants === null || tagOf(wants) === 'Map')
+    throw wrongArgument('admit: task.wants', 'a plain object, which is {} if the task requests nothing', wants)
 }
 
 /**

@@ -3,7 +3,7 @@
 // The metadata has one file for each role, such as `root` or `targets`. A draft is a folder with the changed files.
 
 import { createHash } from 'node:crypto'
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { TrustError } from '../errors.ts'
 import { canonicalJson, writeJson } from '../json/canonical-json.ts'
@@ -13,8 +13,8 @@ import { jsonOf } from '../json/json-of.ts'
 import { readObject } from '../json/read-json.ts'
 import { MAX_TARGETS_BYTES } from '../limits.ts'
 import { readBounded } from './bounded-read.ts'
+import { createFolder, removePath, replaceFile } from './publisher-files.ts'
 import { remembering } from './remembering.ts'
-import { replaceFile } from './replace-file.ts'
 
 /** The body of a metadata file, with the signatures that it has so far. They are in hex, by key id. */
 export interface Unfinished {
@@ -71,9 +71,9 @@ export async function readDraft(directory: string): Promise<Draft> {
 
 /** Replaces the draft in a directory. An empty draft removes the directory. */
 export async function writeDraft(directory: string, draft: Draft): Promise<void> {
-  await rm(directory, { recursive: true, force: true })
+  await removePath(directory)
   if (draft.size === 0) return
-  await mkdir(directory, { recursive: true })
+  await createFolder(directory)
   for (const [role, unfinished] of draft)
     await replaceFile(join(directory, `${encodeURIComponent(role)}${ENDING}`), fileOf(unfinished), 0o644)
 }

@@ -1,6 +1,5 @@
 import { hash } from 'node:crypto'
 import { dirname } from 'node:path'
-import { errorCodeOf } from '@leastwise/base'
 import {
   repeatWhileDisturbed,
   type SharedFileOutcome,
@@ -16,9 +15,6 @@ import { readBounded } from './bounded-read.ts'
 /** This is too little if each file of a repository has its largest size. But a real repository has a few megabytes. */
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024
 
-/** After these errors of a read, the file may be whole, and have the newer metadata of another process. */
-const SHORTAGES: ReadonlySet<unknown> = /* @__PURE__ */ new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
-
 const digestOf = (bytes: Uint8Array | null): string => (bytes === null ? '' : hash('sha256', bytes))
 
 const failed = (cause: unknown): TrustError =>
@@ -29,25 +25,23 @@ const failed = (cause: unknown): TrustError =>
  * user may write there.
  *
  * Several processes may share the file. If another one has stored newer metadata since the last `load`, `save` keeps
- * that metadata too. So a process with a lagging source cannot make the node forget a withdrawal. But `save`
- * replaces a file that it cannot read, such as one that another user has written. If the process only lacks
- * descriptors or memory for that read, `save` rejects.
+ * that metadata too. So a process with a lagging source cannot make the node forget a withdrawal. `save` replaces a
+ * damaged file. It never replaces one that it cannot read, such as another user's, which may have newer metadata.
  *
- * @returns The store. It rejects with `STATE_FAILED` if `load` cannot read the file, or `save` cannot write it.
+ * @returns The store. It rejects with `STATE_FAILED` if the file cannot be read or written.
  */
 export const fileMemory = (path: string): TrustMemory => {
-  /** The digest of the bytes of the last `load` or `save`. Before the first `load`, it replaces any. */
+  /** The digest of the bytes of the last `load` or `save`. Before the first `load`, `save` replaces any. */
   let knownDigest: string | null = null
-  // A file that cannot be read is replaced, because it would stop the next start.
   const readStored = async (): Promise<Uint8Array | null> =>
     await readBounded(path, MAX_MEMORY_BYTES).catch((error: unknown) => {
-      // A `RangeError` comes from a buffer that cannot be allocated.
-      if (SHORTAGES.has(errorCodeOf(error)) || error instanceof RangeError) throw error
-      return null
+      // The path is no regular file, so it holds no metadata.
+      if (error instanceof TypeError) return null
+      throw error
     })
   const tryToStore = async (bytes: Uint8Array): Promise<SharedFileOutcome> => {
-    if (knownDigest === null) return await tryToReplaceSharedFile(path, bytes, async () => await Promise.resolve(true))
     const stored = await readStored()
+    if (knownDigest === null) return await tryToReplaceSharedFile(path, bytes, async () => await Promise.resolve(true))
     const storedDigest = digestOf(stored)
     const merged = stored === null || storedDigest === knownDigest ? bytes : mergeSeen(stored, bytes)
     if (merged === null) {

@@ -3,7 +3,7 @@
 // A collection is the signed metadata of one image name. Each of its roles signs a list of tags with their digests. The
 // owner delegates to a role by naming its keys, and the tags that it covers.
 
-import { copyArgument } from '@leastwise/base'
+import { copyArgument, FUNCTION, having, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
 import type { Signer } from '@leastwise/identity/internal'
 import { TrustError } from '../errors.ts'
 import { AnswerError, formatCause } from '../failure-cause.ts'
@@ -16,6 +16,7 @@ import type { Delegation, Targets } from '../metadata.ts'
 import { stamped } from '../publish/bodies.ts'
 import type { Role } from '../verify/repository.ts'
 import type { Trust } from '../verify/trust.ts'
+import { checkCredentials } from './credentials.ts'
 import { type Credentials, fetchAs, splitCredentials, statusError } from './fetch-as.ts'
 import { isSuccess } from './follow-redirects.ts'
 import { systemKeys } from './system-keys.ts'
@@ -39,6 +40,14 @@ export interface TagSigning {
   readonly signer: Signer
   /** Returns the current time in epoch milliseconds. Default: the system clock. */
   readonly now?: () => number
+}
+
+const OPTIONS: Rules<TagSigning> = {
+  trust: having('refresh', 'a result of createTrust or openTrust'),
+  url: { expected: 'a URL', test: (url) => URL.canParse(String(url)) },
+  credentials: optional(OBJECT),
+  signer: having('sign', 'a signer'),
+  now: optional(FUNCTION),
 }
 
 /** A role that the key signs for, and its present list of tags. */
@@ -158,7 +167,8 @@ export async function signTags(
   tags: Readonly<Record<string, { readonly sha256: string; readonly length: number } | null>>,
   signing: TagSigning,
 ): Promise<readonly string[]> {
-  const copied = copyArgument(signing)
+  const copied = readOptions('signTags', copyArgument(signing), OPTIONS)
+  checkCredentials('signTags', copied.credentials)
   const { trust, signer } = copied
   const targets = Object.entries(tags).map(([tag, image]) => {
     if (!TAG.test(tag)) throw new TrustError('NAME_INVALID', 'an image is signed by its tag, such as "1.2"')

@@ -2,10 +2,11 @@
 
 import { stat } from 'node:fs/promises'
 import { join, normalize, sep } from 'node:path'
-import { createDeadline } from '@leastwise/base'
+import { createDeadline, having, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
 import { followRenewals, systemClock } from '@leastwise/base/node'
 import type { MetadataSource } from '../ports.ts'
 import { readBounded } from './bounded-read.ts'
+import { checkCredentials } from './credentials.ts'
 import { type Credentials, fetchAs, splitCredentials, statusError } from './fetch-as.ts'
 import { isSuccess, type Send } from './follow-redirects.ts'
 import { readFromTar } from './tar-file.ts'
@@ -40,6 +41,11 @@ export interface HttpSourceOptions {
   readonly credentials?: Credentials
 }
 
+const HTTP_OPTIONS: Rules<HttpSourceOptions> = {
+  signal: optional(having('aborted', 'an AbortSignal')),
+  credentials: optional(OBJECT),
+}
+
 /**
  * Returns a source that downloads signed metadata over HTTP or HTTPS. A server that cannot be reached directly is
  * reached through the proxy in `HTTPS_PROXY` or `HTTP_PROXY`.
@@ -48,7 +54,9 @@ export interface HttpSourceOptions {
  *   `https://HOST/v2/NAME/_trust/tuf/`.
  */
 export function httpSource(base: string | URL, options: HttpSourceOptions = {}): MetadataSource {
-  return httpSourceThrough(undefined, base, options)
+  const settings = readOptions('httpSource', options, HTTP_OPTIONS)
+  checkCredentials('httpSource', settings.credentials)
+  return httpSourceThrough(undefined, base, settings)
 }
 
 /**

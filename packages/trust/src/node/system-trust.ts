@@ -1,6 +1,7 @@
+import { optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'
 import type { MetadataSource } from '../ports.ts'
-import type { TrustParts } from '../verify/trust.ts'
+import { TRUST_PARTS, type TrustParts } from '../verify/trust.ts'
 import { fileMemory } from './file-memory.ts'
 import { systemKeys } from './system-keys.ts'
 
@@ -16,21 +17,19 @@ export interface SystemTrustOptions {
   readonly dialect?: TrustParts['dialect']
 }
 
+const OPTIONS: Rules<SystemTrustOptions> = {
+  file: { ...STRING, expected: 'a path' },
+  source: optional(TRUST_PARTS.source),
+  dialect: optional(TRUST_PARTS.dialect),
+}
+
 /**
  * Returns the options for `createTrust` and `openTrust`, with Node's cryptography, the system clock and a file for the
  * state. A node of a cluster can omit `source`, and then gets the metadata from its managers.
  */
 export function systemTrust(options: SystemTrustOptions): TrustParts
 export function systemTrust(options: Omit<SystemTrustOptions, 'source'>): Omit<TrustParts, 'source'>
-export function systemTrust({
-  file,
-  dialect = 'tuf',
-  ...source
-}: Omit<SystemTrustOptions, 'source'>): Omit<TrustParts, 'source'> {
-  // JavaScript callers can pass any value.
-  const { source: given } = source as { readonly source?: Partial<MetadataSource> | null }
-  if (given !== undefined && typeof given?.fetch !== 'function')
-    throw new TypeError('systemTrust: source has to be directorySource(PATH) or httpSource(URL)')
-  if (typeof (file as unknown) !== 'string') throw new TypeError('systemTrust: file has to be a path')
+export function systemTrust(options: Omit<SystemTrustOptions, 'source'>): Omit<TrustParts, 'source'> {
+  const { file, dialect = 'tuf', ...source } = readOptions('systemTrust', options, OPTIONS)
   return { dialect, digest: systemDigest, keys: systemKeys, memory: fileMemory(file), now: Date.now, ...source }
 }

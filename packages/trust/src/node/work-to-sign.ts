@@ -5,9 +5,9 @@
 // For other work, it is that of the description itself.
 
 import { createHash } from 'node:crypto'
-import { warnUnchecked } from '@leastwise/base'
+import { ANYTHING, checkArgument, limit, OBJECT, type Rule, type Rules, readOptions, STRING } from '@leastwise/base'
 import { parseZone } from '@leastwise/identity/internal'
-import { EXACT_FIELD_NAMES, type ExactFields, readExactFields } from '../admit/exact-fields.ts'
+import { type ExactFields, readExactFields } from '../admit/exact-fields.ts'
 import { taggedName } from '../admit/image-reference.ts'
 import type { Permissions } from '../admit/permissions.ts'
 import { POLICY_NAME, type Policy, readPolicy } from '../admit/policy.ts'
@@ -91,7 +91,48 @@ interface ResolvedWork extends SignableWork {
   readonly image?: { readonly sha256: string; readonly length: number; readonly name?: string }
 }
 
-const WORK_MEMBERS = ['command', 'files', 'handler', 'image', 'may', 'openOutput', 'zone', ...EXACT_FIELD_NAMES]
+/** The parser of the nodes checks each value later, and refuses a wrong one with `METADATA_MALFORMED`. */
+const LIMIT: Rule = limit({ ...ANYTHING, expected: 'a value' })
+
+const WORK: Rules<SignableWork> = {
+  command: ANYTHING,
+  files: LIMIT,
+  handler: ANYTHING,
+  image: LIMIT,
+  may: ANYTHING,
+  openOutput: ANYTHING,
+  zone: LIMIT,
+  secrets: ANYTHING,
+  sealed: ANYTHING,
+  templates: ANYTHING,
+  env: ANYTHING,
+  identity: ANYTHING,
+  secretSignal: ANYTHING,
+  service: LIMIT,
+  stopGraceMs: LIMIT,
+  timeoutMs: LIMIT,
+}
+
+const RULE_OF_POLICY: Rules<Policy['rules'][number]> = {
+  atLeast: ANYTHING,
+  maxAgeMs: LIMIT,
+  may: LIMIT,
+  names: LIMIT,
+  notary: ANYTHING,
+  signers: ANYTHING,
+  zones: LIMIT,
+}
+
+/** Like `readOptions`, for content that is signed. An unknown member is `METADATA_MALFORMED`, as it is for a node. */
+function readContent<Content extends object>(
+  call: string,
+  what: string,
+  content: Content,
+  rules: NoInfer<Rules<Content>>,
+): Content {
+  checkMembers(Object.keys(content), Object.keys(rules), what)
+  return readOptions(call, content, rules)
+}
 
 function toJson(content: object): JsonObject {
   try {
@@ -124,11 +165,15 @@ export const factsOf = (content: Json): object => {
  * @throws {@link TrustError} `METADATA_MALFORMED`, and the codes of {@link resolveImage}.
  */
 export async function resolveWork(work: SignableWork, search: ImageSearch): Promise<ResolvedWork> {
-  // An unknown member is refused, because it may be a mistyped restriction.
-  checkMembers(Object.keys(work), WORK_MEMBERS, 'work to sign')
-  const { image, ...rest } = work
+  const { image, ...rest } = readContent('publisher.sign', 'work to sign', work, WORK)
+  // An undefined digest would be left out, and so allow any content.
+  for (const digest of Object.values({ ...rest.files }))
+    checkArgument('publisher.sign', "a file's digest", digest, STRING)
   if (image === undefined) return rest
-  if (typeof image !== 'string') return { ...rest, image: { sha256: image.sha256, length: image.length } }
+  if (typeof image !== 'string') {
+    checkArgument('publisher.sign', 'image.sha256', image.sha256, STRING)
+    return { ...rest, image: { sha256: image.sha256, length: image.length } }
+  }
   const { sha256, length, ...reference } = await resolveImage(image, search)
   return { ...rest, image: { sha256, length, name: taggedName(reference) } }
 }
@@ -147,8 +192,6 @@ export function workTarget(work: ResolvedWork, signed: number, former?: Target):
   const exact = readExactFields(toJson(fields))
   // `parseZone` throws for an invalid name.
   if (zone !== undefined) parseZone(zone)
-  if (Object.values<unknown>({ ...files }).includes(undefined))
-    warnUnchecked("publisher.sign: a file's digest is undefined, so any content passes; give its SHA-256, or omit it")
   // `custom` holds the statement, which describes the work. Release 0.4 would refuse a zone in the statement of work
   // without sealed secrets. So that zone goes into a member beside the statement, which that release ignores.
   const isSealed = exact.sealed !== undefined
@@ -207,6 +250,16 @@ export const listWork = (lists: readonly (readonly [role: string, list: Targets]
         .map(([name, target]) => ({ name, role, ...describeTarget(target) })),
     )
     .sort((one, other) => (`${one.name}\0${one.role}` < `${other.name}\0${other.role}` ? -1 : 1))
+
+/** Refuses a policy with a limit that is undefined. JSON would leave that limit out. */
+export function readPolicyToSign<Given extends Pick<Policy, 'rules'>>(givenPolicy: Given): Given {
+  const rules = { managers: LIMIT, rules: ANYTHING } as Rules<Given>
+  const policy = readContent('publisher.setPolicy', 'the policy', givenPolicy, rules)
+  // `policyTarget` refuses the rules that are no objects.
+  for (const rule of [policy.rules].flat())
+    if (OBJECT.test(rule)) readContent('publisher.setPolicy', 'a rule of the policy', rule, RULE_OF_POLICY)
+  return policy
+}
 
 /**
  * Validates a policy, and creates the target that holds it.

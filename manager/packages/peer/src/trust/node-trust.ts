@@ -131,7 +131,8 @@ async function openOrCreateTrust(
     signal.throwIfAborted()
     await given.memory.save(bytes)
   }
-  const parts = { ...given, memory: { load: given.memory.load, save } }
+  const { dialect, digest, keys, source, now } = given
+  const parts = { dialect, digest, keys, source, now, memory: { load: given.memory.load, save } }
   const known = mark.isSet() || (await parts.memory.load()) !== null ? await openTrust(parts) : null
   // If no metadata was verified yet, the stored root is replaced by the option `root`. The stored root may have been
   // wrong.

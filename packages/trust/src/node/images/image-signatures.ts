@@ -1,6 +1,6 @@
 // Finds out which keys of the policy have signed a container image, with cosign, Notation or Notary.
 
-import { copyArgument, toNumber } from '@leastwise/base'
+import { toNumber } from '@leastwise/base'
 import type { ImageSignatures } from '../../admit/admit.ts'
 import { type ImageReference } from '../../admit/image-reference.ts'
 import { isPem, type Rule } from '../../admit/policy.ts'
@@ -14,7 +14,7 @@ import { type ImageKey, openImageKey } from './image-key.ts'
 import { findNotarySigners, type NotarySigned } from './notary-signatures.ts'
 import { digestOf, type ImageRegistry, registryOf } from './registry.ts'
 import { findRegistrySigners } from './registry-signatures.ts'
-import { credentialsFor, type ImageSearch, requireImage, searchDeadline } from './resolve-image.ts'
+import { credentialsFor, type ImageSearch, readImageSearch, requireImage, searchDeadline } from './resolve-image.ts'
 
 function keysOf(rules: readonly Rule[], now: number): readonly ImageKey[] {
   const pems = rules.flatMap(({ signers }) => signers.filter(isPem))
@@ -88,14 +88,15 @@ export async function imageSignatures(
   image: string,
   search: ImageSearch = {},
 ): Promise<ImageSignatures | null> {
-  const { credentials, now = Date.now } = copyArgument(search)
+  const settings = readImageSearch('imageSignatures', search)
+  const { credentials, now = Date.now } = settings
   const reference = requireImage(image)
   const rules = repository === null ? [] : possibleImageRules(repository, reference)
   if (!rules.some(({ signers }) => signers.some(isPem))) return null
   const keys = keysOf(rules, toNumber('the result of now()', now()))
   const { name } = reference
   const host = name.slice(0, name.indexOf('/'))
-  using deadline = searchDeadline(search)
+  using deadline = searchDeadline(settings)
   const { signal } = deadline
   const askNotary = async (server: string | undefined): Promise<NotarySigned | null> => {
     if (server === undefined) return null

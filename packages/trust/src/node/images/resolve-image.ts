@@ -1,10 +1,22 @@
 // Turns the name of a container image into its digest, by asking its registry.
 
-import { copyArgument, createDeadline, type JoinedSignal } from '@leastwise/base'
+import {
+  ANYTHING,
+  copyArgument,
+  createDeadline,
+  FUNCTION,
+  having,
+  type JoinedSignal,
+  numberRule,
+  optional,
+  type Rules,
+  readOptions,
+} from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { canonicalHost, type ImageReference, parseImage } from '../../admit/image-reference.ts'
 import { TrustError } from '../../errors.ts'
 import { formatCause } from '../../failure-cause.ts'
+import { checkCredentials } from '../credentials.ts'
 import type { Credentials } from '../fetch-as.ts'
 import { formatCertificateRemedy, isCertificateError } from './docker-certificates.ts'
 import { digestOf, parseFields, registryOf } from './registry.ts'
@@ -22,6 +34,20 @@ export interface ImageSearch {
 }
 
 const TIMEOUT_MS = 30_000
+
+const SEARCH_OPTIONS: Rules<ImageSearch> = {
+  credentials: ANYTHING,
+  timeoutMs: optional(numberRule('a number of milliseconds', (ms) => ms >= 0)),
+  signal: optional(having('aborted', 'an AbortSignal')),
+  now: optional(FUNCTION),
+}
+
+/** Returns a checked copy of the options, which the caller can no longer change. */
+export function readImageSearch(call: string, givenSearch: ImageSearch): ImageSearch {
+  const search = readOptions(call, copyArgument(givenSearch), SEARCH_OPTIONS)
+  checkCredentials(call, search.credentials)
+  return search
+}
 
 /**
  * Returns the credentials for a host. Credentials without a `host` are used only if `isChosen` is true, which means
@@ -64,10 +90,11 @@ export async function resolveImage(
   image: string,
   search: ImageSearch = {},
 ): Promise<ImageReference & { readonly sha256: string; readonly length: number }> {
+  const settings = readImageSearch('resolveImage', search)
   const { name, tag, sha256 } = requireImage(image)
   const host = name.slice(0, name.indexOf('/'))
-  const credentials = copyArgument(credentialsFor(host, search.credentials, false))
-  using deadline = searchDeadline(search)
+  const credentials = credentialsFor(host, settings.credentials, false)
+  using deadline = searchDeadline(settings)
   const manifest = await registryOf(name, credentials, deadline.signal)
     .manifest(sha256 === null ? (tag ?? '') : `sha256:${sha256}`)
     .catch((cause: unknown) => {

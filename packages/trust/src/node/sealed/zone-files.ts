@@ -4,7 +4,7 @@
 // metadata names each by its `facts`, which are its digest and its length. The rescue key is a spare key of the
 // operators.
 
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { equalBytes, formatHex } from '@leastwise/base'
 import type { KeyWrapper } from '@leastwise/identity/internal'
@@ -12,7 +12,7 @@ import { systemDigest, systemFiles } from '@leastwise/identity/node/internal'
 import { TrustError } from '../../errors.ts'
 import type { SealedFile, SignedSecret, SignedZone } from '../../sealed/sealed-targets.ts'
 import { readBounded } from '../bounded-read.ts'
-import { replaceFile } from '../replace-file.ts'
+import { createFolder, removePath, replaceFile, throwWriteFailure } from '../publisher-files.ts'
 import { type AgeKey, parseIdentity } from './age.ts'
 
 /**
@@ -75,9 +75,9 @@ export function openZoneFiles(directory: string, zone: string, wrapper: KeyWrapp
   const values = join(sealed, zone)
   const keyPath = (recipient: string): string => join(directory, 'keys', `${zone}.${encodeURIComponent(recipient)}.key`)
   const makeDirectories = async (): Promise<void> => {
-    // `mkdir` returns undefined if the directory exists. Only a new one must be made durable.
-    if ((await mkdir(values, { recursive: true, mode: 0o700 })) === undefined) return
-    for (const parent of [sealed, directory]) await systemFiles.syncDirectory(parent)
+    const isNew = await createFolder(values, 0o700)
+    if (!isNew) return
+    for (const parent of [sealed, directory]) await systemFiles.syncDirectory(parent).catch(throwWriteFailure)
   }
   const findValue: ZoneFiles['findValue'] = async (name, facts) => {
     for (const ending of [...ENDINGS.map(([, each]) => each), `.age.${facts.sha256}`]) {
@@ -95,8 +95,7 @@ export function openZoneFiles(directory: string, zone: string, wrapper: KeyWrapp
       const file = facts === undefined || (await readIfSame(path, facts)) !== null ? null : await findValue(name, facts)
       if (file !== null) await replaceFile(path, file)
     }
-    for (const [slot, ending] of ENDINGS)
-      if (secret[slot] === undefined) await rm(join(values, name + ending), { force: true })
+    for (const [slot, ending] of ENDINGS) if (secret[slot] === undefined) await removePath(join(values, name + ending))
     return true
   }
   return {
@@ -132,7 +131,7 @@ export function openZoneFiles(directory: string, zone: string, wrapper: KeyWrapp
       // This removes the leftovers of the settled secrets. Any other file gives the name '', which no secret has.
       for (const file of await readdir(values)) {
         const [, unpublished, interrupted = ''] = LEFTOVER_FILE.exec(file) ?? []
-        if (settled.has(unpublished ?? interrupted)) await rm(join(values, file), { force: true })
+        if (settled.has(unpublished ?? interrupted)) await removePath(join(values, file))
       }
     },
   }
