@@ -30,6 +30,7 @@ mkdir image upper work root
 mount -t overlay -o lowerdir=image,upperdir=upper,workdir=work layer root
 cd root
 mkdir -p tmp volume .next/volume
+mkdir -m 700 .next/data
 mount -t tmpfs -o mode=700 volume volume
 mount -t tmpfs -o mode=700 volume .next/volume
 export TMPDIR="$PWD/tmp"

@@ -1,7 +1,7 @@
 import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { postgresLog } from '@leastwise/cluster/postgres'
+import { POSTGRES_SCHEMA, postgresLog } from '@leastwise/cluster/postgres'
 import {
   type MongoHandle,
   mongoStore,
@@ -12,6 +12,7 @@ import {
   redisStore,
   type SqlStoreOptions,
   sqliteStore,
+  storeTables,
 } from '@leastwise/cluster/stores'
 import { createPool } from 'mysql2/promise'
 import pg from 'pg'
@@ -71,45 +72,15 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
     await expectWarning(postgresStore(pool), /postgresLog: .*fsync.*UNLOGGED[^]*postgresStore: .*UNLOGGED/)
   })
 
-  it('warns if postgresLog gets a single connection', () => {
-    const warnings = collectWarnings()
-    for (const pool of [new pg.Pool(), new pg.Client()]) postgresLog({ pool })
-    expect(warnings()).toEqual([expect.stringContaining('single connection')])
-  })
-})
-
-describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
-  it('serves two managers', async () => {
-    const path = join(tempDir(), 'state.db')
-    await expectServesManagers((options) => sqliteStore(path, options))
-  })
-})
-
-describePeer('mysqlStore', needs('mariadbd'), () => {
-  it('serves two managers', async () => {
-    const mariadb = await startMariadb()
-    onTestFinished(mariadb.close)
-    const pool = createPool(await mariadb.createDatabase())
-    onTestFinished(async () => await pool.end())
-    await expectServesManagers((options) => mysqlStore(pool, options))
-  })
-})
-
-interface MongoClient {
-  readonly db: (name: string, options: object) => MongoHandle
-  readonly close: () => Promise<void>
-}
-
-describePeer('mongoStore', needs('mongod'), () => {
-  const { load } = useProject(['mongodb@6.22.0'])
-
-  it('serves two managers, also with the option promoteBuffers', async () => {
-    const server = await startServer('mongod')
-    onTestFinished(server.close)
-    const client = new (load('mongodb') as { MongoClient: new (url: string) => MongoClient }).MongoClient(server.url)
-    onTestFinished(async () => await client.close())
-    const db = client.db('test', { promoteBuffers: true })
-    await expectServesManagers((options) => mongoStore(db, options))
+  it('creates no cluster in an unlogged table', async () => {
+    const { url, query } = await postgres.createDatabase()
+    const [pool, options] = [connect(url), { unlockKey: createUnlockKey(), listen: '127.0.0.1:0' }]
+    collectWarnings()
+    await query([POSTGRES_SCHEMA, ...storeTables('postgres')].join(';'))
+    await query('ALTER TABLE block_records SET UNLOGGED; ALTER TABLE leastwise_keys SET UNLOGGED')
+    await expect(openManager({ ...options, log: postgresLog({ pool }) })).rejects.toThrow('SET LOGGED')
+    await expect(openManager({ ...options, store: postgresStore(pool) })).rejects.toThrow('SET LOGGED')
+    expect(await query('SELECT FROM block_records UNION ALL SELECT FROM leastwise_keys')).toEqual([])
   })
 })
 

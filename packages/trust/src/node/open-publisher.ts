@@ -38,6 +38,7 @@ import type { Publisher, PublisherOptions } from './publisher-types.ts'
 import type { Sealer } from './sealed/sealer-types.ts'
 import { type SigningKeys, signingKeys } from './signing-keys.ts'
 import { directorySource } from './sources.ts'
+import { refuseUnfitPlace } from './unfit-place.ts'
 import { policyTarget } from './work-to-sign.ts'
 
 type OpeningOptions = PublisherOptions & { readonly root?: Uint8Array }
@@ -133,6 +134,7 @@ async function createRepository(options: PublisherOptions): Promise<Publisher & 
 export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
   const copied = readPublisherOptions('createPublisher', options, OPTIONS)
   const { directory } = copied
+  refuseUnfitPlace(directory)
   await createFolder(directory)
   await createFolder(join(directory, 'keys'), 0o700)
   // A finished repository is refused without the lock, whose file would wake a watcher of the directory.
@@ -170,6 +172,8 @@ export async function openPublisher(
 ): Promise<Publisher & Sealer & PublicationExchange> {
   const copied = readPublisherOptions('openPublisher', options, OPENING_OPTIONS)
   const { directory, root } = copied
+  // Only a call with `root` creates the directory.
+  if (root !== undefined) refuseUnfitPlace(directory)
   // With the lock, this call waits for another process that is creating the repository.
   if (!(await hasSeenFile(directory)))
     await whileLocked(join(directory, 'keys'), async () => await pinRootIfNew(directory, root))

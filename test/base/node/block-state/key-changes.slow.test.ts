@@ -1,6 +1,8 @@
+import { readdirSync } from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type BlockEvent, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { openJournal } from '@leastwise/raftlog/node'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { closedAtEnd } from '../../../identity/blocks/support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
@@ -23,8 +25,8 @@ describe.each<[string, () => Promise<(options: Options) => Promise<{ readonly cl
     async () => async (options) =>
       await openJournal({ ...(options as { directory: string }), initial: 0, evolve: () => 1 }),
   ],
-])('a start of the block "%s" with a pair of keys', (name, prepare) => {
-  it.each(['directory', 'store'])('reports the change once, and retires the former key, in a %s', async (kind) => {
+])('a start of the block "%s"', (name, prepare) => {
+  it.each(['directory', 'store'])('with a pair of keys retires the former key in a %s', async (kind) => {
     const [open, place] = [await prepare(), kind === 'store' ? { store: memoryStore() } : { directory: tempDir() }]
     const changes: unknown[] = []
     for (const [start, unlockKey] of [FORMER, [NEXT, FORMER], [NEXT, FORMER]].entries()) {
@@ -34,7 +36,19 @@ describe.each<[string, () => Promise<(options: Options) => Promise<{ readonly cl
       await (await open({ ...place, unlockKey, onEvent })).close()
     }
     await expect(open({ ...place, unlockKey: FORMER })).rejects.toHaveProperty('code', expect.stringContaining('WRONG'))
+    await expect(open({ ...place, unlockKey: FORMER })).rejects.toThrow('[next, previous]')
     expect(changes).toEqual([1, [{ kind: 'block', name }]])
+  })
+
+  it.each(['directory', 'store'])('creates nothing with an undefined key, but opens a stored %s', async (kind) => {
+    const [open, parent, { store, bytes }] = [await prepare(), tempDir(), spiedStore()]
+    const place = kind === 'store' ? { store } : { directory: `${parent}/new/state` }
+    const unset = { ...place, unlockKey: undefined as never }
+    await expect(open(unset)).rejects.toThrow(TypeError)
+    await expect(open(unset)).rejects.toThrow('unlockKey is undefined')
+    expect([readdirSync(parent), bytes().length]).toEqual([[], 0])
+    await (await open(place)).close()
+    await (await open(unset)).close()
   })
 
   it.each([0, 1])('warns only on a store without trim: %i warnings', async (count) => {
@@ -48,15 +62,21 @@ describe.each<[string, () => Promise<(options: Options) => Promise<{ readonly cl
 })
 
 describe('a running block with a pair of keys', () => {
-  it('warns whenever the store changes to its other key', async () => {
-    const [{ store }, warnings] = [spiedStore(), collectWarnings('LEASTWISE_UNLOCK_KEY_CHANGED')]
-    const server = await openTable({ store, unlockKey: [NEXT, FORMER] })
+  it('reports each change to its other key once, and gives no warning', async () => {
+    const [{ store }, warnings, onEvent] = [spiedStore(), collectWarnings(), vi.fn()]
+    const server = await openTable({ store, unlockKey: [NEXT, FORMER], onEvent })
     const other = await openTable({ store, unlockKey: NEXT })
+    const counts: number[] = []
     for (const unlockKey of [NEXT, FORMER, FORMER, NEXT]) {
       await other.lock({ unlockKey })
       await server.sync()
+      await nextTurn()
+      counts.push(onEvent.mock.calls.length)
     }
-    expect(warnings()).toEqual([expect.stringContaining('second'), expect.stringContaining('first')])
+    expect([counts, warnings()]).toEqual([[0, 1, 1, 2], []])
+    expect(onEvent).toHaveBeenLastCalledWith(
+      expect.objectContaining({ operation: 'autolock/rotate', targets: [{ kind: 'block', name: 'tokens' }] }),
+    )
   })
 
   it('refuses the former key after its own lock', async () => {

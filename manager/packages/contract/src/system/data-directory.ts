@@ -11,7 +11,11 @@ export const translateFileSystemError = (error: unknown, path: string): unknown 
 /**
  * Ensures that `path` is a directory in which no other user can read keys.
  *
+ * @param givenPath - The path as the application has given it, if the caller has made `path` absolute.
  * @returns a function to call if the start fails. It removes the directories that this call created.
  */
-export const prepareDataDirectory = (path: string, program: DirectoryOwnerKind = 'manager'): (() => void) =>
-  prepare(path, program, ClusterError)
+export const prepareDataDirectory = (
+  path: string,
+  program: DirectoryOwnerKind = 'manager',
+  givenPath: string = path,
+): (() => void) => prepare(path, program, ClusterError, givenPath)

@@ -84,6 +84,8 @@ export async function createClusterOnDisk(
   warnOfContainerLayer(dataDirectory)
   return await createStateDirectory(dataDirectory, async (founding) => {
     const { clusterId, nodeId, identity, orders, tokens } = await createNewCluster(now, options)
+    // The data directory has passed the check of its place. `createLog` would repeat it for a missing folder.
+    mkdirSync(join(founding, 'log'), { mode: 0o700 })
     await using file = await openKeyFile(join(founding, 'node.key'))
     const keys = createManagerKeys({ file, wrapper, content: { ...identity, companion: {} } })
     await using log = await createLog({

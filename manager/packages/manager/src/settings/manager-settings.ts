@@ -1,3 +1,4 @@
+import { unsetUnlockKeyError } from '@leastwise/base/node'
 import {
   type Address,
   ClusterError,
@@ -147,7 +148,10 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
     tokensFor: [],
     onToken: () => undefined,
     unlockKey: (isLocked) => checkUnlockKeyOption(isLocked, unlockKey),
-    firstUnlockKey: () => checkUnlockKeyOption(unlockKey !== undefined, unlockKey),
+    firstUnlockKey: () => {
+      if (unlockKey === undefined && 'unlockKey' in options) throw unsetUnlockKeyError('openManager')
+      return checkUnlockKeyOption(unlockKey !== undefined, unlockKey)
+    },
     command: 'leastwise',
     signal: given.signal ?? new AbortController().signal,
   }

@@ -6,7 +6,7 @@
 // With a pair of unlock keys, the opening also locks the log with the new key. On a full disk, an existing journal
 // opens only for reading. After that, or after a failed write, `reopen` tries to open the log for writing again.
 
-import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
   emitWarning,
@@ -14,6 +14,7 @@ import {
   resolveDataDirectory,
   retryUntilDirectoryFree,
   syncDirectory,
+  unsetUnlockKeyError,
   withCallerStack,
 } from '@leastwise/base/node'
 import type { SealedLog } from '../../contract/sealed-log.ts'
@@ -76,6 +77,8 @@ async function createIfNeverUsed(directory: string, options: LogOptions, cause: 
     )
   }
   writeFileSync(markerPath, '', { mode: 0o600 })
+  // The application's directory has passed the check of its place. `createLog` would repeat it for a missing folder.
+  mkdirSync(logFolder, { recursive: true, mode: 0o700 })
   await syncDirectory(directory)
   return await createLog(options)
 }
@@ -242,11 +245,12 @@ async function openWithKeys(
  */
 export async function openLogInDirectory(kind: LogKind, options: LogDirectoryOptions): Promise<DirectoryLog> {
   const { directory: path, unlockKey, waitForDirectoryMs, clock } = options
-  if (unlockKey === undefined && 'unlockKey' in options)
-    emitWarning(`unlockKey is undefined, so a new ${kind} in ${path} is not locked`)
   const unlockKeys = unlockKey === undefined ? null : createUnlockKeys(unlockKey)
   try {
     const directory = resolveDataDirectory(path)
+    const isKeyUnset = unlockKey === undefined && 'unlockKey' in options
+    if (isKeyUnset && !isFullyCreated(directory))
+      throw unsetUnlockKeyError(kind === 'journal' ? 'openJournal' : 'openRaftStorage')
     prepareDataDirectory(directory, 'journal', RaftLogError)
     return await retryUntilDirectoryFree(
       { waitForDirectoryMs },

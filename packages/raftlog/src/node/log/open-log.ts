@@ -2,8 +2,9 @@
 // of an opening are in `file-log.ts`.
 
 import { limit, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
-import { systemClock, systemRandom } from '@leastwise/base/node'
+import { describeUnfitPlace, systemClock, systemRandom } from '@leastwise/base/node'
 import type { SealedLog } from '../../contract/sealed-log.ts'
+import { RaftLogError } from '../../errors.ts'
 import { createSealedLog, openSealedLog, type SealedLogParts } from '../../log/file-log.ts'
 import { ANY_NUMBER, CLOCK, FILES, KEYS, RANDOM, WRAPPER } from '../../port-rules.ts'
 import type { Clock, LogFiles, RandomSource } from '../../ports.ts'
@@ -75,8 +76,8 @@ export function logParts(options: LogOptions): SealedLogParts {
  * that are already stored are reused, and never replaced.
  *
  * @throws RaftLogError `LOG_EXISTS`, `LOG_BUSY`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, `DISK_FULL`,
- *   `KEEPER_PUBLIC`, `KEYS_LOCKED`, `KEYS_WRONG`, `KEYS_MALFORMED`; with an anchor also `ROLLED_BACK` and the `ANCHOR_`
- *   codes.
+ *   `DATA_DIRECTORY_MISSING`, `KEEPER_PUBLIC`, `KEYS_LOCKED`, `KEYS_WRONG`, `KEYS_MALFORMED`; with an anchor also
+ *   `ROLLED_BACK` and the `ANCHOR_` codes.
  *
  * @example
  * ```ts
@@ -101,8 +102,12 @@ export function logParts(options: LogOptions): SealedLogParts {
  * await reopened.close()
  * ```
  */
-export const createLog = async (options: LogOptions): Promise<SealedLog> =>
-  await createSealedLog(logParts(readOptions('createLog', options, LOG_OPTIONS)))
+export async function createLog(options: LogOptions): Promise<SealedLog> {
+  const settings = readOptions('createLog', options, LOG_OPTIONS)
+  const problem = settings.files === undefined ? describeUnfitPlace(settings.directory) : null
+  if (problem !== null) throw new RaftLogError('DATA_DIRECTORY_MISSING', problem)
+  return await createSealedLog(logParts(settings))
+}
 
 /**
  * Opens the existing encrypted log in a directory. It verifies everything after the newest snapshot, and truncates a

@@ -1,3 +1,4 @@
+import { isOneConnection } from '@leastwise/base/node'
 import { checkArgument, refuseUndefinedOptions, validateOptions } from '@leastwise/contract'
 import type { RollbackAnchor } from '@leastwise/raftlog/internal'
 import type { ReplicaLog } from '../../settings/replica-log.ts'
@@ -54,7 +55,7 @@ export const isSchemaName = (name: string): boolean =>
  * With this log, `openManager` needs no `directory`. If you pass a directory, it holds only the socket for
  * `leastwise --data`.
  *
- * @throws TypeError for an option that does not exist, or is `undefined`.
+ * @throws TypeError for an option that does not exist, or is `undefined`, and for a single connection as `pool`.
  *
  * @example
  * ```js
@@ -90,11 +91,9 @@ export function postgresLog(options: PostgresLogOptions): ReplicaLog {
   if (anchor !== undefined) checkArgument('postgresLog', 'anchor.advance', anchor.advance, 'a function')
   if (schema !== undefined && !isSchemaName(schema))
     throw new TypeError('postgresLog: schema must be a name of 1 to 63 bytes')
-  // A `Client` of `pg` has this method, and a `Pool` has not.
-  if (pool !== undefined && 'escapeLiteral' in pool)
-    process.emitWarning(
-      'postgresLog: pool is a single connection, so your rollback can take back the eviction of a node; give a Pool',
-      { code: 'LEASTWISE_STORE_NOT_DURABLE' },
+  if (isOneConnection(pool))
+    throw new TypeError(
+      'postgresLog: a single connection or a transaction is not safe, because your rollback would undo a stored change; give a Pool',
     )
   const location = { schema: schema ?? null }
   return {

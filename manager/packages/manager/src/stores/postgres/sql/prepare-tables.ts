@@ -19,6 +19,8 @@ interface SchemaContents {
   readonly functions: readonly string[]
   /** Whether the keys sort by their bytes. Some migration tools drop the collation of a column. */
   readonly sortsByBytes: boolean | null
+  /** Whether a crash would empty a table of the state. A lost lease is the same as an expired one, so it does not count. */
+  readonly isUnlogged: boolean
   /** The tables to which row-level security applies for the role. */
   readonly secured: readonly { readonly table: string; readonly isHidden: boolean }[]
 }
@@ -37,6 +39,8 @@ const CONTENTS_SQL = `(SELECT json_build_object(
       -- After a schema was renamed or copied, the functions still use the tables of the former schema.
       AND NOT EXISTS (SELECT FROM unnest(proconfig) setting WHERE starts_with(setting, 'search_path=')
         AND setting <> format('search_path=%I, pg_temp', $1::text))),
+  'isUnlogged', EXISTS (SELECT FROM pg_class
+    WHERE relnamespace = id AND relname IN ('leastwise_counter', 'leastwise_keys') AND relpersistence = 'u'),
   'secured', ARRAY(
     SELECT json_build_object('table', relname, 'isHidden', ${ROWS_ARE_HIDDEN_SQL}) FROM pg_class c
     WHERE relnamespace = id AND relname IN ('${TABLES.join("', '")}') AND row_security_active(c.oid)),
@@ -64,7 +68,7 @@ export async function prepareTables(
 ): Promise<{ readonly usesPolicies: boolean }> {
   const name = quoteIdentifier(schema)
   const contents = (await select(CONTENTS_SQL, schema)) as SchemaContents
-  const { role, hasSchema, tables, functions, sortsByBytes, secured } = contents
+  const { role, hasSchema, tables, functions, sortsByBytes, isUnlogged, secured } = contents
   const hidden = secured.find(({ isHidden }) => isHidden)?.table
   if (hidden !== undefined)
     throw new EtcdLogError(
@@ -93,6 +97,11 @@ export async function prepareTables(
   }
   if (expected === 'tables' && isBehind === null) throw tablesGoneError()
   if (expected === 'cluster' && !hasRows) throw noClusterError()
+  if (expected === 'nothing' && !hasRows && isUnlogged)
+    throw new EtcdLogError(
+      'ETCD_REFUSED',
+      `a crash empties an UNLOGGED table, and would lose a new cluster; run ALTER TABLE with SET LOGGED for ${name}.leastwise_keys and ${name}.leastwise_counter`,
+    )
   // The SQL of release 0.3 inserts the counter's row. If a dump is restored into such tables, its row is rejected.
   if (isBehind === true)
     await execute(`UPDATE ${name}.leastwise_counter SET revision = greatest(revision, ${newest}) WHERE id`)

@@ -1,0 +1,47 @@
+import { mkdirSync, readdirSync } from 'node:fs'
+import { openManager, openNode } from '@leastwise/cluster'
+import { postgresLog } from '@leastwise/cluster/postgres'
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { tempDir } from '../../../../test/support/temp-dir.ts'
+import { collectWarnings } from '../../../../test/support/warnings.ts'
+
+const listen = '127.0.0.1:0'
+
+beforeEach(() => {
+  const before = process.cwd()
+  process.chdir(tempDir())
+  onTestFinished(() => process.chdir(before))
+  collectWarnings()
+})
+
+it('a manager with an undefined unlock key creates nothing, but opens a stored cluster', async () => {
+  const unset = { directory: 'data', listen, unlockKey: undefined as never }
+  await expect(openManager(unset)).rejects.toThrow('unlockKey is undefined')
+  expect(readdirSync('.')).toEqual([])
+  const first = await openManager({ directory: 'data', listen })
+  await first.close()
+  await using second = await openManager(unset)
+  expect(second.clusterId).toBe(first.clusterId)
+})
+
+it.each(['~/data', '.next/data'])('a manager does not create %s, but founds a cluster in it', async (directory) => {
+  await expect(openManager({ directory, listen })).rejects.toThrowCode('DATA_DIRECTORY_MISSING')
+  expect(readdirSync('.')).toEqual([])
+  mkdirSync(directory, { recursive: true, mode: 0o700 })
+  await (await openManager({ directory, listen })).close()
+  expect(readdirSync(directory)).toContain('state')
+})
+
+it('a node does not create a path that no shell has expanded', async () => {
+  await using manager = await openManager({ directory: tempDir(), listen })
+  const { token } = await manager.tokens.create({ role: 'worker' })
+  const opening = openNode({ directory: '$DATA', managers: [manager.address], token })
+  await expect(opening).rejects.toThrowCode('DATA_DIRECTORY_MISSING')
+  expect(readdirSync('.')).toEqual([])
+})
+
+it.each(['escapeLiteral', 'release', 'rollback'])('postgresLog refuses a connection with the method %s', (method) => {
+  const pool = { query: vi.fn(), [method]: vi.fn() }
+  expect(() => postgresLog({ pool })).toThrow(TypeError)
+  expect(() => postgresLog({ pool })).toThrow('a single connection')
+})
