@@ -31,8 +31,8 @@ it('agents with multiProcess share an identity, which follows rotations and revo
     second.identity('shop'),
     third.identity('shop'),
   ])
-  const first = [ofHolder.tls().key, await ofHolder.jwt('vault')]
-  for (const shop of others) expect([shop.tls().key, await shop.jwt('vault')]).toEqual(first)
+  const first = [ofHolder.tls().key.toString(), await ofHolder.jwt('vault')]
+  for (const shop of others) expect([shop.tls().key.toString(), await shop.jwt('vault')]).toEqual(first)
   await expect(second.identity('billing')).rejects.toThrowCode('IDENTITY_NOT_GRANTED')
 
   await holder.close()
@@ -40,7 +40,7 @@ it('agents with multiProcess share an identity, which follows rotations and revo
   expect(await others[0].jwt('cloud')).toBe(await others[1].jwt('cloud'))
   const options = others.map((shop) => shop.tls())
   await manager.oidc.rotate()
-  await until('new certificates', () => options.every(({ key }) => key !== first[0]))
+  await until('new certificates', () => options.every(({ key }) => key.toString() !== first[0]))
   expect((await third.identityBundle()).ca).toBe((await manager.ca.tasks()).pem)
   await manager.identities.revoke(SHOP)
   await until('the revocation', () => options.every(({ key }) => key === ''))

@@ -68,15 +68,16 @@ describe('agent.identity', () => {
   it('renews after half of the lifetime, after a key rotation and after a change of the lifetime', async () => {
     const { bed, manager, shop } = await openShop()
     const [options, changes, jwt] = [shop.tls(), shop.watch(), await shop.jwt('vault')]
-    const first = { ...options }
+    const readPems = () => ({ cert: options.cert, key: options.key.toString().trimStart() })
+    const first = readPems()
     expect((await changes.next()).value).toEqual({ ...first, bundle: shop.bundle })
     await bed.advance(4 * MINUTE_MS)
     expect(await shop.jwt('vault')).toBe(jwt)
     await bed.advance(MINUTE_MS)
-    expect([(await shop.jwt('vault')) === jwt, options.key]).toEqual([false, first.key])
+    expect([(await shop.jwt('vault')) === jwt, readPems().key]).toEqual([false, first.key])
     await bed.advance(26 * MINUTE_MS)
-    expect((await changes.next()).value).toMatchObject({ ...options })
-    expect(options.key).not.toBe(first.key)
+    expect((await changes.next()).value).toMatchObject(readPems())
+    expect(readPems().key).not.toBe(first.key)
 
     const { current } = await manager.oidc.rotate()
     await until('a certificate of the new CA', () => new X509Certificate(options.cert).issuer.endsWith(current))

@@ -169,39 +169,35 @@ entry('a recipe for joins that clears its grant', async ({ identity }) => {
   expect([member.zone, ...zones]).toEqual(['web', 'web'])
 })
 
-entry(
-  "a machine with its host's transport and servers",
-  async ({ identity, log }) => {
-    const grant = { nodeId: newId(), role: 'worker' } as const
-    const sign = async (csr: string) => await blocks.ca.sign(csr, grant)
-    const trustBundle = parseCertificate(blocks.ca.trustBundle).der
-    await using me = await identity.openIdentity({ store: memoryStore(), trustBundle, join: sign, renew: sign })
-    await me.updateEvictions(Buffer.from(await blocks.ca.evictions()))
-    await me.lock({ unlockKey: generateUnlockKey() })
-    me.tls({ servername: 'db.test' })
-    const server = createSecureServer({ ...raw(me.serverOptions()), allowHTTP1: true }, respond)
-    const arrived = once(server, 'secureConnection')
-    await isServed(await listen(server), blocks.server.clientOptions({ role: 'worker' }))
-    log('socket', await arrived)
+entry("a machine with its host's transport and servers", async ({ identity, log }) => {
+  const grant = { nodeId: newId(), role: 'worker' } as const
+  const sign = async (csr: string) => await blocks.ca.sign(csr, grant)
+  const trustBundle = parseCertificate(blocks.ca.trustBundle).der
+  await using me = await identity.openIdentity({ store: memoryStore(), trustBundle, join: sign, renew: sign })
+  await me.updateEvictions(Buffer.from(await blocks.ca.evictions()))
+  await me.lock({ unlockKey: generateUnlockKey() })
+  me.tls({ servername: 'db.test' })
+  const server = createSecureServer({ ...raw(me.serverOptions()), allowHTTP1: true }, respond)
+  const arrived = once(server, 'secureConnection')
+  await isServed(await listen(server), blocks.server.clientOptions({ role: 'worker' }))
+  log('socket', await arrived)
 
-    const at = await listen(
-      me.serveGrpc(
-        grpc,
-        createEcho((call) => log('call', [call, me.peerOf(call, 'worker')])),
-      ),
-    )
-    const channel = me.grpcChannel(grpc, {
-      target: `127.0.0.1:${at}`,
-      role: 'worker',
-      channel: { 'grpc.enable_retries': 0 },
-    })
-    await askEcho(raw(channel))
-    await me.renewNow()
-    await askEcho(raw(channel))
-    channel.close()
-  },
-  { logged: { 'openIdentity.tls result, openIdentity.serverOptions result': 'asked' } },
-)
+  const at = await listen(
+    me.serveGrpc(
+      grpc,
+      createEcho((call) => log('call', [call, me.peerOf(call, 'worker')])),
+    ),
+  )
+  const channel = me.grpcChannel(grpc, {
+    target: `127.0.0.1:${at}`,
+    role: 'worker',
+    channel: { 'grpc.enable_retries': 0 },
+  })
+  await askEcho(raw(channel))
+  await me.renewNow()
+  await askEcho(raw(channel))
+  channel.close()
+})
 
 entry('a server whose store fails while a user rotates the root', async ({ identity, together, runsAs }) => {
   const [store, onRenewalFailed] = [{ ...memoryStore() }, vi.fn(() => runsAs())]

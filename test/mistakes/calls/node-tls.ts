@@ -44,21 +44,13 @@ async function connection(
   return ((await once(server, 'secureConnection')) as [TLSSocket])[0]
 }
 
-pure(
-  'options for TLS',
-  ({ identity }) => {
-    identity.contextSettingsOf(identity.secureContextOptions(worker.tls))
-    identity.serverContextOptions(manager.tls)
-    identity.clientContextOptions(worker.tls, 'swarm-manager', { clusterId }, ['h2'])
-    identity.anonymousContextOptions([root.der], 'swarm-ca', { clusterId }, ['h2'])
-    identity.isExposedConnection(host)
-  },
-  {
-    logged: {
-      'secureContextOptions result.key, serverContextOptions result.key, clientContextOptions result': 'asked',
-    },
-  },
-)
+pure('options for TLS', ({ identity }) => {
+  identity.contextSettingsOf(identity.secureContextOptions(worker.tls))
+  identity.serverContextOptions(manager.tls)
+  identity.clientContextOptions(worker.tls, 'swarm-manager', { clusterId }, ['h2'])
+  identity.anonymousContextOptions([root.der], 'swarm-ca', { clusterId }, ['h2'])
+  identity.isExposedConnection(host)
+})
 
 entry(
   'the peer of a connection',
@@ -77,18 +69,14 @@ entry(
   { reused: { 'peerOf result': 'lent' } },
 )
 
-entry(
-  'the operator of a connection',
-  async ({ identity }) => {
-    const { pem } = await issueOperatorCertificate(ca, worker.csr, { clusterId, operatorId: newId() }, ports)
-    const calling = identity.clientContextOptions({ ...worker.tls, certificateChain: pem }, 'swarm-manager', {
-      clusterId,
-    })
-    const socket = await connection(identity.operatorServerOptions(manager.tls), raw(calling))
-    for (const _ of [1, 2]) identity.operatorOf(socket, trust)
-  },
-  { logged: { 'operatorServerOptions result.key, clientContextOptions result': 'asked' } },
-)
+entry('the operator of a connection', async ({ identity }) => {
+  const { pem } = await issueOperatorCertificate(ca, worker.csr, { clusterId, operatorId: newId() }, ports)
+  const calling = identity.clientContextOptions({ ...worker.tls, certificateChain: pem }, 'swarm-manager', {
+    clusterId,
+  })
+  const socket = await connection(identity.operatorServerOptions(manager.tls), raw(calling))
+  for (const _ of [1, 2]) identity.operatorOf(socket, trust)
+})
 
 entry(
   'a peer gate',
@@ -131,49 +119,45 @@ entry(
   { reused: { 'createConnectionRegistry 0.authorize 0': 'handedOn', 'createConnectionRegistry 0.caches': 'live' } },
 )
 
-entry(
-  'servers and clients that follow renewals',
-  async ({ identity, canary, log }) => {
-    const managers = { clusterId, evictions: port(hold()) }
-    const [serving, hot] = [identity.hotTls(manager.tls, { admit: pass }), identity.hotTls(worker.tls, { managers })]
-    for (const { tls } of [manager, worker]) canary(tls.privateKey)
-    const https = createHttpsServer(serving.serverOptions(['http/1.1']), respond)
-    const http2 = createSecureServer(serving.serverOptions(), respond)
-    for (const server of [https, http2]) serving.serve(server)
-    const [at, atHttp2] = [await listen(https), await listen(http2)]
+entry('servers and clients that follow renewals', async ({ identity, canary, log }) => {
+  const managers = { clusterId, evictions: port(hold()) }
+  const [serving, hot] = [identity.hotTls(manager.tls, { admit: pass }), identity.hotTls(worker.tls, { managers })]
+  for (const { tls } of [manager, worker]) canary(tls.privateKey)
+  const https = createHttpsServer(serving.serverOptions(['http/1.1']), respond)
+  const http2 = createSecureServer(serving.serverOptions(), respond)
+  for (const server of [https, http2]) serving.serve(server)
+  const [at, atHttp2] = [await listen(https), await listen(http2)]
 
-    const agent = identity.hotAgent(hot, { crl })
-    await using pool = identity.hotDispatcher(hot, (dial) => new undici.Agent({ connect: dial }), { connect: { crl } })
-    const dispatchers = [
-      raw(pool).dispatcher,
-      new undici.Agent({ connect: raw(identity.hotConnector(hot, { protocols: ['http/1.1'] })) }),
-      raw(identity.createUndiciAgents('test', hot, 'swarm-manager')(undici, { connect: { crl } })),
-    ]
-    const client = identity.hotHttp2(hot, `https://${host}:${atHttp2}`, { session: { maxSessionMemory: 10 } })
-    for (const _ of [1, 2]) {
-      await isServed(at, { agent: agent.agent })
-      for (const dispatcher of dispatchers) await undici.fetch(`https://${host}:${at}`, { dispatcher })
-      await once(identity.resetsApart(await client.request('GET', '/', {}, {})).resume(), 'end')
-      hot.update(worker.tls)
-    }
-    const socket = identity.secureWithin(60_000, hot.dial({ host, port: atHttp2, protocols: ['h2'] }))
-    await once(socket, 'secureConnect')
-    hot.isCurrent(socket.destroy())
-    hot.connections()
-    await hot.drain({ clock: systemClock, deadlineMs: 0, signal })
-    log('servers', [https, http2])
-    await identity.learnBridges({
-      ...trust,
-      host,
-      port: atHttp2,
-      servername: 'swarm-manager',
-      trustBundle: root.pem,
-      signal,
-    })
-    for (const one of [agent, client]) one.close()
-  },
-  { logged: { 'hotTls.serverOptions result.key': 'asked' } },
-)
+  const agent = identity.hotAgent(hot, { crl })
+  await using pool = identity.hotDispatcher(hot, (dial) => new undici.Agent({ connect: dial }), { connect: { crl } })
+  const dispatchers = [
+    raw(pool).dispatcher,
+    new undici.Agent({ connect: raw(identity.hotConnector(hot, { protocols: ['http/1.1'] })) }),
+    raw(identity.createUndiciAgents('test', hot, 'swarm-manager')(undici, { connect: { crl } })),
+  ]
+  const client = identity.hotHttp2(hot, `https://${host}:${atHttp2}`, { session: { maxSessionMemory: 10 } })
+  for (const _ of [1, 2]) {
+    await isServed(at, { agent: agent.agent })
+    for (const dispatcher of dispatchers) await undici.fetch(`https://${host}:${at}`, { dispatcher })
+    await once(identity.resetsApart(await client.request('GET', '/', {}, {})).resume(), 'end')
+    hot.update(worker.tls)
+  }
+  const socket = identity.secureWithin(60_000, hot.dial({ host, port: atHttp2, protocols: ['h2'] }))
+  await once(socket, 'secureConnect')
+  hot.isCurrent(socket.destroy())
+  hot.connections()
+  await hot.drain({ clock: systemClock, deadlineMs: 0, signal })
+  log('servers', [https, http2])
+  await identity.learnBridges({
+    ...trust,
+    host,
+    port: atHttp2,
+    servername: 'swarm-manager',
+    trustBundle: root.pem,
+    signal,
+  })
+  for (const one of [agent, client]) one.close()
+})
 
 entry('gRPC that follows renewals', async ({ identity, log }) => {
   const [serving, hot] = [hotTls(manager.tls), hotTls(worker.tls)].map(port) as [

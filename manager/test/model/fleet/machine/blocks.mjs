@@ -40,7 +40,7 @@ function serveMembers(me, options) {
 function serveOwnRoutes(me, port, routes) {
   const all = { '/': (request) => report('served', { nodeId: me.peerOf(request).nodeId }), ...routes }
   const listener = listenerOf(async (request) => await all[request.url](request))
-  https.createServer(me.serverOptions(), listener).listen(port)
+  https.createServer(me.serverOptions({ anonymous: true }), listener).listen(port)
 }
 
 function reportSecrets(nodeId, answer) {
