@@ -1,7 +1,7 @@
 // TLS for a server whose clients are operators, who are people with certificates of their own kind.
 
 import type { TLSSocket, TlsOptions } from 'node:tls'
-import { NOW, type Rules, readNow, readOptions, SHARED_BY_PURE_CALLS, STRING } from '@leastwise/base'
+import { NOW, type Rules, readNow, readPureOptions, STRING } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import { type OperatorIdentity, verifyOperator } from '../../../extras/operators/verify-operator.ts'
 import { ROOTS } from '../../../helpers/rules.ts'
@@ -37,7 +37,7 @@ export const operatorServerOptions = (identity: TlsIdentity): TlsOptions => ({
  *   the connection has closed. Destroy the socket after an error.
  */
 export function operatorOf(socket: TLSSocket, trust: OperatorTrust): OperatorIdentity {
-  const options = readOptions('operatorOf', trust, OPERATOR_TRUST_RULES, SHARED_BY_PURE_CALLS)
+  const options = readPureOptions('operatorOf', trust, OPERATOR_TRUST_RULES)
   const { roots, clusterId } = options
   const now = readNow(options)
   const certificate = certificateOf(socket)

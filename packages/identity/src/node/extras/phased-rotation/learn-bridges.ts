@@ -3,12 +3,12 @@
 
 import { once } from 'node:events'
 import { connect } from 'node:tls'
-import { ANYTHING, having, NOW, type Rules, readNow, readOptions, SHARED_BY_PURE_CALLS, STRING } from '@leastwise/base'
+import { ANYTHING, NOW, type Rules, readNow, readPureOptions, STRING } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import type { ClusterId } from '../../../certificate/node-identity.ts'
 import { IdentityError } from '../../../errors.ts'
 import { selfIssuedBridges } from '../../../extras/phased-rotation/self-issued-bridges.ts'
-import { CERTIFICATES, ROOTS } from '../../../helpers/rules.ts'
+import { CERTIFICATES, ROOTS, SIGNAL } from '../../../helpers/rules.ts'
 import { systemVerifier } from '../../keys/signer.ts'
 import { verifyServer } from '../../tls/manager-check.ts'
 import { certificateOf, presentedChain } from '../../tls/peer-of.ts'
@@ -39,7 +39,7 @@ const BRIDGE_RULES: Rules<LearnBridgesOptions> = {
   roots: ROOTS,
   clusterId: { expected: 'a cluster id or null', test: (id) => id === null || STRING.test(id) },
   now: NOW,
-  signal: having('aborted', 'an AbortSignal'),
+  signal: SIGNAL,
 }
 
 /**
@@ -55,7 +55,7 @@ const BRIDGE_RULES: Rules<LearnBridgesOptions> = {
  * @throws the reason of `signal`, or the error of the connection.
  */
 export async function learnBridges(options: LearnBridgesOptions): Promise<readonly Certificate[]> {
-  const settings = readOptions('learnBridges', options, BRIDGE_RULES, SHARED_BY_PURE_CALLS)
+  const settings = readPureOptions('learnBridges', options, BRIDGE_RULES)
   const { host, port, servername, trustBundle, clusterId, signal } = settings
   const roots = [...settings.roots]
   const now = readNow(settings)

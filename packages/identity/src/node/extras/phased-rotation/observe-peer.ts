@@ -1,7 +1,7 @@
 // Tells a root rotation whether the peer of a connection already has a certificate from the new root.
 
 import type { TLSSocket } from 'node:tls'
-import { readNow, readOptions, SHARED_BY_PURE_CALLS } from '@leastwise/base'
+import { readNow, readPureOptions } from '@leastwise/base'
 import { observePresented } from '../../../extras/phased-rotation/observe.ts'
 import type { RootObservation } from '../../../rotation/rotation-messages.ts'
 import { systemVerifier } from '../../keys/signer.ts'
@@ -22,7 +22,7 @@ export function observePeer(
   socket: TLSSocket,
   trust: Omit<PeerTrust, 'nodeId' | 'role' | 'zone'>,
 ): RootObservation | null {
-  const options = readOptions('observePeer', trust, CONNECTION_TRUST_RULES, SHARED_BY_PURE_CALLS)
+  const options = readPureOptions('observePeer', trust, CONNECTION_TRUST_RULES)
   const { roots, clusterId, verifier = systemVerifier } = options
   const now = readNow(options)
   const presentedLeaf = certificateOf(socket)
