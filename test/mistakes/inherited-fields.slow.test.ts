@@ -52,8 +52,6 @@ const plan = () =>
 
 it.each<[string, unknown, () => unknown]>([
   ['zone', 'pay', () => identity.verifyPeerSync(worker.chain, trust)],
-  ['level', 'directory', plan],
-  ['share', ['/etc'], plan],
   ['service', 'pay', () => checkPlace({ services: ['pay'] }, {})],
   ['servername', 'swarm-worker', () => node.hotAgent(hot)],
   ['servername', 'swarm-worker', () => node.hotConnector(hot)],
@@ -69,6 +67,10 @@ it.each<[string, unknown, () => unknown]>([
   ['programs', '/tmp', () => tpmCounter({ handle: 0x1500016 })],
 ])('an inherited %s is refused (%#)', async (name, value, call) => {
   await expect(whilePolluted({ [name]: value }, call)).rejects.toThrow(`Object.prototype.${name}`)
+})
+
+it.each([{ level: 'directory' }, { share: ['/etc'] }])('a plan of isolation inherits no %j', async (fields) => {
+  expect(await whilePolluted(fields, plan)).toEqual(plan())
 })
 
 it('no certificate and no peer gets an inherited SPIFFE ID', async () => {

@@ -12,7 +12,6 @@ import { onTestFinished } from 'vitest'
 import { machineHas, requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { decision } from './support/decision.ts'
-import { optional } from './support/reasons.ts'
 
 function memoryDirectory(mode = 0o700): string {
   const path = mkdtempSync('/dev/shm/mistakes-')
@@ -94,7 +93,7 @@ decision(
     bad: { level: 'namespace' as const },
     good: { level: 'uid' },
     run: (request) => planIsolation(asRoot, { ...task, user, ...request }),
-    accepts: optional('level'),
+    accepts: { 'level: omitted, undefined': 'optional' },
   },
   POSIX,
 )
@@ -105,7 +104,7 @@ decision(
     bad: { hide: ['/srv/worker-data'] },
     good: { hide: ['/srv/other'] },
     run: (request) => !planIsolation(asUser, { ...task, ...request }).args.includes('/srv/worker-data'),
-    accepts: optional('hide', 'empty'),
+    accepts: { 'hide: omitted, undefined, empty': 'optional' },
   },
   POSIX,
 )
@@ -117,7 +116,7 @@ decision(
     good: { share: undefined },
     run: (request) =>
       planIsolation(asUser, { ...task, ...request }).args.join() === planIsolation(asUser, task).args.join(),
-    accepts: optional('share'),
+    accepts: { 'share: omitted, undefined': 'optional' },
   },
   POSIX,
 )

@@ -1,7 +1,6 @@
 // Prints the CPU time of one `task.start`, with that of its processes. Run it in a project that has `leastwise`:
 //
 //   node --input-type=module < measure-programs.mjs
-//   EPHEMERAL=1 node --input-type=module < measure-programs.mjs
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
@@ -11,7 +10,6 @@ import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 const WARM_UP_STARTS = 10
 const STARTS = 100
 const MS_PER_TICK = 10
-const options = process.env.EPHEMERAL ? { ephemeral: true } : {}
 
 /** Adds the fields `utime`, `stime`, `cutime` and `cstime` of proc_pid_stat(5). */
 function cpuMs() {
@@ -21,7 +19,7 @@ function cpuMs() {
 
 async function startPrograms(task, count) {
   for (let started = 0; started < count; started += 1) {
-    const program = await task.start('true', [], options)
+    const program = await task.start('true')
     const { code } = await program.exited
     if (code !== 0) throw new Error(`a program has ended with ${code}`)
   }

@@ -72,6 +72,8 @@ export function openCluster(): DemoCluster {
   chmodSync(reports, 0o1777)
   // Without root a task sees the system and what is shared with it; Node may lie in a user's home.
   const shares = ['--share', reports, '--share', dirname(process.execPath)]
+  // Under root, a task has its own temporary directories, and would not find `reports` there.
+  if (process.geteuid?.() === 0) shares.push('--share', '/tmp', '--share', '/var/tmp')
   const managerData = join(directory, 'manager')
   const processes: Running[] = []
   const run = (...given: Parameters<typeof start>): Running => {
@@ -129,6 +131,8 @@ export function openCluster(): DemoCluster {
         tokenFile(token),
         '--wait-for-manager',
         `${PATIENCE_MS / 1000}s`,
+        // The demo shall also run on a machine that cannot isolate tasks. It then says so.
+        '--allow-no-isolation',
         ...shares,
         ...more,
       ])

@@ -30,7 +30,7 @@ export async function carrySealedSecret(
   await cluster.operator(seal, value)
 
   const { token } = await cluster.operator<{ readonly token: string }>(['token', 'create', 'worker', '--zone', 'pay'])
-  const flags = ['--reader-key-file', keyFile, '--trust-source', join(trust, 'public'), '--ephemeral']
+  const flags = ['--reader-key-file', keyFile, '--trust-source', join(trust, 'public')]
   const worker = await cluster.startWorker('worker-5', address, token, flags)
   const run = async (): Promise<TaskAnswer> =>
     await cluster.operator(['task', 'run', '--zone', 'pay', '--secret', 'card', '--', ...PRINT])

@@ -15,7 +15,9 @@ const newPassword = () => randomBytes(24).toString('base64url')
 
 const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
 const { token } = await manager.tokens.create({ role: 'worker' })
-const node = await openNode({ directory: join(directory, 'node'), managers: [manager.address], token, share: [host] })
+// `allowNoIsolation` lets this example run on each machine. In production, leave it out.
+const options = { managers: [manager.address], token, share: [host], allowNoIsolation: true }
+const node = await openNode({ directory: join(directory, 'node'), ...options })
 
 // The client. Its pool stays, and each new connection has the login that is valid then.
 let isOver = false

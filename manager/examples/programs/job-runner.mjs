@@ -7,8 +7,8 @@ const manager = await openManager({ directory: join(directory, 'manager'), liste
 if (manager.secrets.list().length === 0) await manager.secrets.create({ name: 'api-key', value: 'correct horse' })
 
 const { token } = await manager.tokens.create({ role: 'worker' })
-// With `ephemeral`, no job can read what another one has left in /tmp.
-const options = { managers: [manager.address], token, ephemeral: true }
+// `allowNoIsolation` lets this example run on each machine. In production, leave it out.
+const options = { managers: [manager.address], token, allowNoIsolation: true }
 const worker = await openNode({ directory: join(directory, 'worker'), ...options })
 worker.run(async (job) => {
   // The program finds its secret in a file in memory, which is gone when the job ends.

@@ -7,7 +7,8 @@ it("starts a function's program with the pipe whose loss ends an orphan", requir
   const args = ['-c', `[ -S "/proc/$$/fd/$${READY}" ] && echo watched`]
   const plan = { level: 'namespace', command: '/bin/sh', args, env: {}, cwd: '/', secretsDirectory: '/' } as const
   const { signal } = new AbortController()
-  const runner = createProgramRunner(() => ({ ...plan, homeOwner: null, startsInHome: false }), {
+  const homeRequest = { share: [], isEphemeral: false, startsInHome: false }
+  const runner = createProgramRunner(() => ({ ...plan, homeOwner: null, homeRequest }), {
     secrets: { versions: () => new Map() },
     tracked: { started: () => undefined },
     printer: { take: () => undefined },

@@ -8,7 +8,10 @@ import { secret, startExecutor, task } from '../cluster/support/executor-support
 export async function startIsolatingWorker(more: Parameters<typeof startExecutor>[1] = {}) {
   const mount = openTmpfsMount(freshRoot(), { reach: isRoot ? 'tasks' : 'owner' })
   onTestFinished(mount[Symbol.dispose])
-  const [capabilities, dataDirectory] = [await probeIsolation(mount, new AbortController()), tempDir()]
+  const [capabilities, dataDirectory] = [
+    await probeIsolation(mount, { signal: new AbortController().signal }),
+    tempDir(),
+  ]
   const hooks = { onWipe: (): unknown => undefined }
   const withdraw = async (taskId: string) => await mount.withdraw(taskId).finally(() => void hooks.onWipe())
   const worker = await startExecutor(dataDirectory, {

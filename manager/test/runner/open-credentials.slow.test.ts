@@ -27,7 +27,7 @@ describe('a credential of a worker under root that has the mode 0644', () => {
     expect((await run('[ -e "$1" ] && ! grep -q otter "$1"', file)).exitCode).toBe(0)
   })
 
-  it('is refused as a JWT file at the level uid, if a program reaches it from its cwd', requires('POSIX'), () => {
+  it('is refused as a JWT file at the level uid, if a program reaches it', requires('POSIX'), () => {
     const [jwtFile, dataDirectory] = [writeOpenFile(0o700), tempDir()]
     const mount = openTaskDirectoriesOnDisk(join(dataDirectory, 'tasks'), { mayHoldSecrets: false })
     onTestFinished(mount.remove)
@@ -35,8 +35,9 @@ describe('a credential of a worker under root that has the mode 0644', () => {
     const options = { mount, capabilities, dataDirectory, jwtFile, share: [], nodeId: 'node' }
     const plan = createProgramPlanner('job', { uid: 2_000_000_001, isShared: false }, options)
     expect(plan('true', [], {}).level).toBe('uid')
-    expect(() => plan('true', [], { cwd: dirname(jwtFile) })).toThrowCode('JOIN_JWT_UNUSABLE')
+    chmodSync(dirname(dirname(jwtFile)), 0o755)
+    expect(() => plan('true', [], {})).toThrowCode('JOIN_JWT_UNUSABLE')
     chmodSync(jwtFile, 0o600)
-    expect(plan('true', [], { cwd: dirname(jwtFile) }).level).toBe('uid')
+    expect(plan('true', [], {}).level).toBe('uid')
   })
 })

@@ -133,12 +133,10 @@ describe('ephemeral programs', requires('mount', 'user namespaces'), () => {
       expect(outputs).toEqual({ few: 'started', many: '' })
     })
 
-    it('change neither the home nor /dev/shm of other programs', async () => {
-      const script = 'stat -c %a /dev/shm; stat -c %d ~ ~/.. | uniq | wc -l'
-      const underRoot = await runJobs({}, { lasting: { script } })
-      const withoutRoot = await runJobs({ rights: asUser() }, { lasting: { script }, job: ephemeral(script) })
-      expect(underRoot.outputs).toEqual({ lasting: '1777\n1' })
-      expect(withoutRoot.outputs).toEqual({ lasting: '755\n1', job: '1777\n1' })
+    it.each(USERS)('have the same directories without the option %s', async (_title, rights) => {
+      const script = 'stat -c %a /dev/shm ~; stat -c %d ~ /tmp /var/tmp /dev/shm | uniq | wc -l'
+      const { outputs } = await runJobs({ rights }, { lasting: { script }, job: ephemeral(script) })
+      expect(outputs).toEqual({ lasting: '1777\n700\n1', job: '1777\n700\n1' })
     })
 
     it('read no copy of a private list of groups', async () => {

@@ -248,7 +248,9 @@ export class Sandbox implements AsyncDisposable {
   ): Promise<WorkerProcess> {
     const data = this.path(name)
     const words = token === null ? [] : ['--token-file', this.tokenFile(token)]
-    const process = this.start(['worker', '--data', data, '--join', manager.address, ...words, ...more], options)
+    // The tests also run on machines that cannot isolate programs.
+    const joining = ['--data', data, '--join', manager.address, ...words, '--allow-no-isolation']
+    const process = this.start(['worker', ...joining, ...more], options)
     // A directory of the worker's own on tmpfs ends with the id of its node.
     const { root, kind } = await process.wait('delivery')
     const nodeId =

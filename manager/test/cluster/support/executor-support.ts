@@ -42,6 +42,7 @@ export async function startExecutor(data = tempDir(), real: ExecutorChanges = {}
     capabilities: { root: false, levels: ['directory'], runSecrets: false, programs },
     dataDirectory: '/',
     share: [],
+    allowNoIsolation: true,
     nodeId: 'node',
     ...real,
   }

@@ -13,6 +13,7 @@ const node = await openNode({
   directory: '/tmp/node',
   managers: [manager.address],
   token,
+  allowNoIsolation: true,
   ...(ephemeral && { ephemeral }),
 })
 for (const [handler, { script }] of Object.entries(jobs)) {

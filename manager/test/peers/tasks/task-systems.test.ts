@@ -34,10 +34,10 @@ describe('tasks on the ready-made worker', requires('mount', 'user namespaces'),
   })
 
   describePeer('with ssh and git', needs('ip', 'ssh', 'git'), () => {
-    it('have a passwd entry under root, whose HOME stays /', async () => {
-      const jobs = { ssh, home: { script: 'echo $HOME' }, git: { script: `HOME=~leastwise-task; ${git.script}` } }
+    it('have a passwd entry and a home under root', async () => {
+      const jobs = { ssh, home: { script: 'echo $HOME' }, git }
       const { outputs } = await runJobs({ setup: WITH_MANY_USERS_AND_SSH_SETTINGS, worker }, jobs)
-      expect(outputs).toEqual({ ssh: 'connecttimeout 7', home: '/', git: 'job' })
+      expect(outputs).toEqual({ ssh: 'connecttimeout 7', home: '/dev/shm/leastwise-home', git: 'job' })
     })
   })
 

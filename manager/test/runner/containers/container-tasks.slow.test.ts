@@ -72,7 +72,7 @@ describe('container tasks', requires('tmpfs'), () => {
     expect(container.config).toMatchObject({
       Image: `${NAME}@${DIGEST}`,
       Cmd: ['serve', '--fast'],
-      Env: expect.arrayContaining(['A=b', 'LEASTWISE_SECRETS_DIR=/run/secrets/..data']) as unknown,
+      Env: expect.arrayContaining(['A=b', 'LEASTWISE_SECRETS_DIR=/run/secrets/..data/.']) as unknown,
       HostConfig: { Mounts: [{ Type: 'bind', Target: '/run/secrets', ReadOnly: true }] },
     })
     const file = join(container.secrets, 'db')

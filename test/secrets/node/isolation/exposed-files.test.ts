@@ -1,7 +1,10 @@
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { generateUnlockKey, openCa } from '@leastwise/identity/node'
+import type { StartOptions } from '@leastwise/secrets/node'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { isOpenToOthers } from '../../../../packages/secrets/src/node/isolation/exposed-files.ts'
+import { NO_ISOLATION_CAPABILITIES } from '../../../../packages/secrets/src/node/isolation/isolation-capabilities.ts'
 import { locateRequest, readRequest } from '../../../../packages/secrets/src/node/worker/program-request.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -13,34 +16,40 @@ it('a readable file in a private directory is not open to other users', () => {
   expect(isOpenToOthers(path)).toBe(false)
 })
 
-describe('a hidden file below a private directory, at the level uid', requires('POSIX'), () => {
-  function locate(cwd: string, hidden: string, mode = 0o644) {
-    const home = tempDir()
-    for (const name of ['app', 'app/jobs', 'app/closed', 'app/closed/inner', 'other']) {
-      mkdirSync(join(home, name))
-      chmodSync(join(home, name), name.endsWith('closed') ? 0o700 : 0o755)
-    }
-    writeFileSync(join(home, hidden), '')
-    chmodSync(join(home, hidden), mode)
-    return locateRequest(readRequest('sh', [], { cwd: join(home, cwd), hide: [join(home, hidden)] }), 'uid')
+describe('the open blocks that a program without root could read', requires('POSIX'), () => {
+  async function openApplication() {
+    const app = realpathSync(tempDir())
+    const data = join(app, 'data')
+    const ca = await openCa({ directory: data, unlockKey: generateUnlockKey() })
+    onTestFinished(ca.close)
+    const capabilities = { ...NO_ISOLATION_CAPABILITIES, levels: ['namespace'] } as const
+    const listHidden = (options: StartOptions) => locateRequest(readRequest('sh', [], options), capabilities).hide
+    return { app, data, ca, listHidden }
   }
 
-  it.each([
-    ['app', 'app/.env'],
-    ['app', 'app/jobs/.env'],
-    ['app/jobs', 'app/.env'],
-  ])('is refused if the program reaches it: from %s to %s', (cwd, hidden) => {
-    expect(() => locate(cwd, hidden)).toThrowCode('ISOLATION_UNAVAILABLE')
-    expect(locate(cwd, hidden, 0o640).hide).toHaveLength(1)
+  it('are hidden below cwd and share, also behind a link, until they close', async () => {
+    const { app, data, ca, listHidden } = await openApplication()
+    const link = join(tempDir(), 'link')
+    symlinkSync(app, link)
+    expect([{ cwd: app }, { share: [app] }, { share: [link] }, {}].map(listHidden)).toEqual([
+      [data],
+      [data],
+      [data],
+      [],
+    ])
+    await ca.close()
+    expect(listHidden({ cwd: app })).toEqual([])
   })
 
-  it.each([
-    ['other', 'app/.env'],
-    ['.', 'app/.env'],
-    ['.', '.env'],
-    ['app', 'app/closed/inner/.env'],
-    ['app/closed/inner', 'app/.env'],
-  ])('is accepted behind a closed directory: from %s to %s', (cwd, hidden) => {
-    expect(locate(cwd, hidden).hide).toHaveLength(1)
+  it('stay visible if an option names their directory', async () => {
+    const { app, data, listHidden } = await openApplication()
+    expect([{ cwd: data }, { cwd: app, share: [data] }].map(listHidden)).toEqual([[], []])
+  })
+
+  it('hide their files, but not a directory among them that an option names', async () => {
+    const { app, data, listHidden } = await openApplication()
+    const results = join(data, 'results')
+    mkdirSync(results)
+    expect(listHidden({ cwd: app, share: [results] })).toEqual([join(data, 'ca.state')])
   })
 })

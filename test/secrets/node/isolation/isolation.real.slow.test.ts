@@ -149,7 +149,7 @@ describe('isolation of real tasks', requires('tmpfs'), () => {
         .map((line) => line.split('=')[0])
       expect(
         names.filter((name) => name !== 'PWD' && name !== '_' && name !== 'SHLVL' && name !== 'OLDPWD').sort(),
-      ).toEqual(['LEASTWISE_SECRETS_DIR', 'ONLY'])
+      ).toEqual([...(level === 'namespace' ? ['HOME'] : []), 'LEASTWISE_SECRETS_DIR', 'ONLY'])
     })
 
     it('ends the task and all its children on SIGTERM', async (context) => {

@@ -49,7 +49,7 @@ describe('planIsolation', () => {
   it('names the directory in the environment at every level', requires('POSIX'), () => {
     expect(planIsolation(asRoot, { ...request, user })).toMatchObject({
       secretsDirectory: '/run/secrets',
-      env: { LEASTWISE_CARRIED_2: 'LEASTWISE_SECRETS_DIR=/run/secrets' },
+      env: { LEASTWISE_CARRIED_3: 'LEASTWISE_SECRETS_DIR=/run/secrets' },
     })
     expect(planIsolation(asUser, request).secretsDirectory).toBe('/dev/shm/root/t1')
     expect(planIsolation(asUser, { ...request, level: 'directory' }).env).toEqual({
@@ -58,7 +58,7 @@ describe('planIsolation', () => {
     })
     expect(planIsolation(asRoot, { ...request, user, exchangeable: true })).toMatchObject({
       secretsDirectory: '/run/secrets',
-      env: { LEASTWISE_CARRIED_2: 'LEASTWISE_SECRETS_DIR=/run/secrets/..data' },
+      env: { LEASTWISE_CARRIED_3: 'LEASTWISE_SECRETS_DIR=/run/secrets/..data/.' },
     })
   })
 
@@ -75,7 +75,7 @@ describe('planIsolation', () => {
       expect(plan.args.slice(-4)).toEqual(['cmd', ...request.args])
       const scripts = plan.args.filter((_, at) => plan.args[at - 1] === '-c')
       expect(scripts).toHaveLength(2)
-      expect(scripts.join('')).not.toMatch(/cmd|\$\(id\)|; id|x y|dev\/shm/)
+      expect(scripts.join('')).not.toMatch(/cmd|\$\(id\)|; id|x y|dev\/shm\/root/)
     }
   })
 

@@ -41,10 +41,10 @@ function mockMount(error: Error) {
 
 it('probeIsolation finds no level if files cannot get an owner, and none without a shell', async () => {
   const mount = mockMount(new SecretsError('OWNER_REFUSED', 'refused'))
-  expect((await probeIsolation(mount, new AbortController())).levels).toEqual(['directory'])
+  expect((await probeIsolation(mount, { signal: new AbortController().signal })).levels).toEqual(['directory'])
   mockFs('accessSync', /\/sh$/, failWith('ENOENT'))
   const unused = mockMount(new Error('no file is needed'))
-  expect((await probeIsolation(unused, new AbortController())).levels).toEqual(['directory'])
+  expect((await probeIsolation(unused, { signal: new AbortController().signal })).levels).toEqual(['directory'])
 })
 
 it.each([

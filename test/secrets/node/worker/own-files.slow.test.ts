@@ -7,8 +7,7 @@ import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { Secret, SecretsError } from '@leastwise/secrets'
 import { createManualClock, placeSecrets, type StartingTask, type StartOptions } from '@leastwise/secrets/node'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createSharedMemory, sharedMemory } from '../../../../packages/secrets/src/node/worker/shared-memory.ts'
+import { describe, expect, it, vi } from 'vitest'
 import { createTaskFiles } from '../../../../packages/secrets/src/node/worker/task-files.ts'
 import { requires } from '../../../support/probes.ts'
 import { mountSmallDisk } from '../../../support/small-disk.ts'
@@ -89,9 +88,9 @@ describe('the option files', requires('tmpfs', 'namespaces'), () => {
     const { start } = await begin('a')
     const files = { pin: '1234' }
     for (const [options, message] of [
-      [{ files: null }, 'files is null'],
+      [{ files: null }, 'task.start: files'],
       [{ files: Promise.resolve(files) }, 'await it'],
-      [{ files: [['pin', '1234']] }, 'files is a list'],
+      [{ files: [['pin', '1234']] }, 'task.start: files'],
       [{ files: new Map([[1, '1234']]) }, 'a name in files'],
       [{ files: { ...files, port: 80 } }, 'port'],
       [{ files: { ...files, empty: '' } }, 'empty'],
@@ -111,40 +110,15 @@ describe('the option files on a small tmpfs under root', requires('root', 'names
     const disk = mountSmallDisk()
     fs.chmodSync(dirname(disk.path), 0o755)
     fs.chmodSync(disk.path, 0o1777)
-    const time = { now: 0 }
-    const { noteUser, makeRoom } = createSharedMemory(disk.path, () => time.now)
-    const spies = [
-      vi.spyOn(sharedMemory, 'noteUser').mockImplementation(noteUser),
-      vi.spyOn(sharedMemory, 'makeRoom').mockImplementation(makeRoom),
-    ]
-    onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
-    const notedUsers = (): string[] =>
-      fs.readdirSync(disk.path).flatMap((name) => /\.user-(\d+)$/.exec(name)?.[1] ?? [])
-    return { ...(await setUp(disk.path)), disk, time, notedUsers }
+    return { ...(await setUp(disk.path)), disk }
   }
 
-  it("gives each program a user with a note, and keeps what that user has left until the task's end", async () => {
-    const { begin, disk, time, notedUsers, secrets, errors } = await setUpSmall()
-    const task = await begin('train')
+  it('gives each program a user of its own', async () => {
+    const task = await (await setUpSmall()).begin('train')
     const files = { pin: '1234' }
-    const plainUser = await outputOf(task, 'id -u')
-    const tidyUser = await outputOf(task, 'id -u', { files })
-    const next = await begin('bill')
-    const fillingUser = await outputOf(task, `id -u; head -c 5000000 /dev/zero > ${disk.path}/pool`, { files })
-    expect(new Set([plainUser, tidyUser, fillingUser]).size).toBe(3)
-    expect(notedUsers().sort()).toEqual([plainUser, fillingUser].sort())
-
-    time.now += 60_000
-    const waiting = outputOf(next, `${READ_PIN} | wc -c`, { files: { pin: LARGE } })
-    await until('the report', () => errors.some(({ code }) => code === 'MOUNT_FULL'))
-    await sharedMemory.makeRoom()
-    expect(fs.existsSync(join(disk.path, 'pool'))).toBe(true)
-
-    await secrets.release('train')
-    await until('the end of the task', () => !notedUsers().includes(plainUser))
-    time.now += 15_000
-    expect(await waiting).toBe('300000')
-    await until('the removal of all notes', () => notedUsers().length === 0)
+    const users = [await outputOf(task, 'id -u')]
+    for (const options of [{ files }, { files }]) users.push(await outputOf(task, 'id -u', options))
+    expect(new Set(users).size).toBe(3)
   })
 
   it('waits for room without touching a running program, whose updateFiles rejects and keeps the former files', async () => {
@@ -153,7 +127,6 @@ describe('the option files on a small tmpfs under root', requires('root', 'names
     const running = await startReader(task, { pin: '1234' })
     disk.fill()
     await expect(running.updateFiles?.({ pin: LARGE })).rejects.toThrowCode('MOUNT_FULL')
-    expect(sharedMemory.makeRoom).toHaveBeenCalled()
     const waiting = outputOf(task, `${READ_PIN} | wc -c`, { files: { pin: LARGE } })
     await until('the report', () => errors.some(({ code }) => code === 'MOUNT_FULL'))
     expect(await running.read()).toBe('1234')
@@ -172,16 +145,12 @@ describe('the option files on a full tmpfs without root', requires('tmpfs'), () 
       placed,
       withValues: async (use) => await use({ db: 'one' }),
       place: async () => await Promise.reject(new SecretsError('MOUNT_FULL', 'full')),
-      noteUser: sharedMemory.noteUser,
-      makeRoom: () => undefined,
       clock,
       signal: stop.signal,
       report,
     })
-    const reader = await files.provide({ root: undefined, ownValues: undefined, hasOwnSharedMemory: false })
-    const waiting = Promise.allSettled([
-      files.provide({ root: undefined, ownValues: { pin: '1234' }, hasOwnSharedMemory: false }),
-    ])
+    const reader = await files.provide({ root: undefined, ownValues: undefined })
+    const waiting = Promise.allSettled([files.provide({ root: undefined, ownValues: { pin: '1234' } })])
     await until('the report', () => report.mock.calls.length > 0)
     expect(fs.readdirSync(reader.directory)).toEqual(['db'])
     await reader.release()

@@ -98,9 +98,10 @@ describe('a program of task.start', requires('tmpfs', 'namespaces'), () => {
     async () => {
       const told: unknown[][] = []
       const { service, put } = await setUp({ onError: (...given) => void told.push(given) })
-      const { child, exited } = await service.start('sh', ['-c', 'echo "$HOME"; read -r line'], { stdio: 'pipe' })
-      // The home lies two levels below the directory with the files of all programs.
-      const root = dirname(dirname(String((await once(child.stdout!, 'data'))[0])))
+      const { child, exited } = await service.start('sh', ['-c', 'echo; read -r line'], { stdio: 'pipe' })
+      await once(child.stdout!, 'data')
+      // The first argument with this beginning is the program's directory. Its parent has the files of all programs.
+      const root = dirname(child.spawnargs.find((word) => word.startsWith('/dev/shm/leastwise-'))!)
       expect(root).toMatch(/^\/dev\/shm\/leastwise-[^/]+$/)
       rmSync(root, { recursive: true })
       expect([await put('two'), await put('three')]).toEqual([false, false])

@@ -73,7 +73,7 @@ function startWorker(rights: readonly string[], uid = 0) {
   writeFileSync(join(app, 'identity/key'), 'otter', { mode: 0o600 })
   for (const path of [app, tmpfs]) chmodSync(path, 0o755)
   for (const path of [app, tmpfs, join(app, 'identity'), join(app, 'identity/key')]) chownSync(path, uid, uid)
-  const words = [...rights, process.execPath, join(code, 'main.js'), app, tmpfs, mark]
+  const words = [...rights, process.execPath, '--no-warnings', join(code, 'main.js'), app, tmpfs, mark]
   const worker = spawn('setpriv', words, { cwd: '/', stdio: ['ignore', 'pipe', 'pipe'] })
   onTestFinished(() => void worker.kill('SIGKILL'))
   let output = ''

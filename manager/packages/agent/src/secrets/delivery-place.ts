@@ -8,4 +8,6 @@ export interface SecretDeliveryLocation {
   readonly mount: DeliveryMount
   /** The isolation that tasks can get on this mount. */
   readonly capabilities: IsolationCapabilities
+  /** Whether the secrets lie on a disk, for development. Programs may then run without isolation. */
+  readonly isForDevelopment?: boolean
 }

@@ -55,9 +55,9 @@ export function listJwtDirectoriesToHide(path: string, needed: readonly string[]
  *
  * @throws ClusterError `JOIN_JWT_UNUSABLE`
  */
-export function checkJwtFileIsPrivate(path: string, isOpen: (real: string) => boolean = isFileOpenToOtherUsers): void {
+export function checkJwtFileIsPrivate(path: string): void {
   const real = realPathOrNull(path)
-  if (real === null || !isOpen(real)) return
+  if (real === null || !isFileOpenToOtherUsers(real)) return
   throw unusableJwtFileError(
     'can be read by the task, and this machine cannot hide it; give it the mode 0600 (in Kubernetes: defaultMode: 0600 on the projected volume)',
   )

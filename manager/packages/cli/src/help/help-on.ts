@@ -49,8 +49,8 @@ const EXTRA_HELP_BY_COMMAND: Readonly<Record<string, string>> = {
   'secret retire': 'Nothing that is written from now on has it. Backups from before still do.',
   'secret rotate': 'Without a value on standard input, a random one is generated.',
   'task run': [
-    'The command starts in / with a small environment, as a user of its own if the worker is root.',
-    'Other workers show it the programs of the system, an empty /tmp, and the directories that they were given with --share DIR.',
+    'The command starts in / with a small environment, its own home and its own /tmp, as a user of its own if the worker is root.',
+    'Other workers show it the programs of the system, and the directories that they were given with --share DIR.',
     'The task continues if leastwise is stopped. While its node is offline, it waits; leastwise task rm cancels it.',
   ].join(' '),
 }

@@ -82,6 +82,7 @@ async function openTestbedSecretLocation({ nodeId }: { readonly nodeId: string }
     mount: openTaskDirectoriesOnDisk(join(parent, `leastwise-test-${nodeId}`), { mayHoldSecrets: true }),
     // Programs run as the user of this process, so that a test needs no privileges.
     capabilities: NO_ISOLATION_CAPABILITIES,
+    isForDevelopment: true,
   })
 }
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createSerialQueue } from '@leastwise/base'
-import { listenExclusively, translateSocketError } from '@leastwise/base/node'
+import { listenExclusively, openDirectories, translateSocketError } from '@leastwise/base/node'
 import {
   ClusterError,
   formatStackTrace,
@@ -118,6 +118,9 @@ export async function serveOperatorSocket(
   const isListening = await listenExclusively(server, operatorSocketPath(dataDirectory)).catch((error: unknown) => {
     throw translateSocketError(error, dataDirectory, ClusterError)
   })
-  if (isListening) return server
-  throw new ClusterError('ALREADY_RUNNING', `another manager runs in ${dataDirectory}; stop it first`)
+  if (!isListening) throw new ClusterError('ALREADY_RUNNING', `another manager runs in ${dataDirectory}; stop it first`)
+  // A worker in this process hides the listed directories from its programs.
+  const held = { directory: dataDirectory }
+  openDirectories().add(held)
+  return server.once('close', () => openDirectories().delete(held))
 }

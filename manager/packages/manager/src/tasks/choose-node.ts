@@ -45,7 +45,7 @@ function describeRequiredAbility({
   if (handler !== undefined) return `the function ${handler}; register it with node.run('${handler}', fn)`
   const work =
     spec === undefined
-      ? 'programs; let a worker join that can. An agent cannot'
+      ? 'programs; let a worker join that can. An agent cannot. A worker without root needs user namespaces, or --allow-no-isolation'
       : "a spec without a handler; that needs node.run(fn) on a node without content trust. With content trust, a function needs a name: use node.run('NAME', fn) and the handler NAME"
   if (identity !== undefined) return `${work}. An identity needs a worker of release 0.3 or later`
   return timeoutMs === undefined ? work : `${work}. A time limit needs a worker of release 0.3 or later`

@@ -7,7 +7,7 @@ import {
   SPEC_LABEL,
   secretInContainerEnvVarError,
 } from '@leastwise/contract'
-import { SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node/internal'
+import { currentFilesIn, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node/internal'
 import type { Task } from '@leastwise/swarm'
 import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
 import type { ContainerSettings } from './container-options.ts'
@@ -120,7 +120,7 @@ export function toContainerConfig(task: Task, facts: ContainerConfigInputs): Con
     ...(hasIdentity(task) && !namesSocket ? { [WORKLOAD_SOCKET_VARIABLE]: workloadSocketUrl(SECRETS_DIRECTORY) } : {}),
     LEASTWISE_TASK_ID: id,
     LEASTWISE_NODE_ID: owner.node,
-    [SECRETS_DIR_VARIABLE]: `${SECRETS_DIRECTORY}/..data`,
+    [SECRETS_DIR_VARIABLE]: currentFilesIn(SECRETS_DIRECTORY),
   }
   return {
     Image: image.nameInEngine,

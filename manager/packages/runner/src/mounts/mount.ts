@@ -12,7 +12,6 @@ import {
 } from '@leastwise/secrets/node/internal'
 import { wipeFilesOfDeadWorkers } from './dead-worker-files.ts'
 import { canVerifyTmpfs, openTaskDirectoriesOnDisk } from './disk-mount.ts'
-import { reclaimingWrites } from './reclaiming-mount.ts'
 
 /** Options of {@link openDeliveryLocation}. */
 export interface DeliveryLocationOptions {
@@ -57,7 +56,7 @@ async function openInMemoryDeliveryLocation({
       await mount.remove()
       releaseSocket()
     }
-    return { mount: { ...mount, ...reclaimingWrites(mount), remove }, capabilities }
+    return { mount: { ...mount, remove }, capabilities }
   } catch (error) {
     releaseSocket()
     throw error
@@ -98,7 +97,7 @@ export async function openDeliveryLocation(options: DeliveryLocationOptions): Pr
   const mount = openTaskDirectoriesOnDisk(join(dataDirectory, 'tasks'), { mayHoldSecrets: writeToDisk })
   const kind = writeToDisk ? 'disk' : 'none'
   announce({ event: 'delivery', root: mount.root, kind, swappable: writeToDisk, isolation: 'directory' })
-  // Tasks cannot be isolated here. So a worker that runs as root accepts tasks only if the user has chosen
-  // `writeToDisk`.
-  return { mount, capabilities: { ...NO_ISOLATION_CAPABILITIES, root: !writeToDisk && process.geteuid?.() === 0 } }
+  // Tasks cannot be isolated here. With `writeToDisk`, the user has accepted that, also for a worker that runs as root.
+  const capabilities = { ...NO_ISOLATION_CAPABILITIES, root: !writeToDisk && process.geteuid?.() === 0 }
+  return { mount, capabilities, isForDevelopment: writeToDisk }
 }

@@ -11,7 +11,7 @@ import { awaitUnlessAborted, joinSignals } from '@leastwise/base'
 import { systemClock as clock } from '@leastwise/base/node'
 import type { AnnounceNodeEvent } from '@leastwise/contract'
 import { filesOf } from '@leastwise/secrets/internal'
-import { type RunningProgram, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node/internal'
+import { currentFilesIn, type RunningProgram, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node/internal'
 import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
 import { openBundleFile } from './bundle-file.ts'
 import type { RunDirectory } from './run-directory.ts'
@@ -69,7 +69,7 @@ export async function openRunFiles(plan: RunPlan, options: RunFilesOptions): Pro
     ...(service === null ? {} : { [WORKLOAD_SOCKET_VARIABLE]: workloadSocketUrl(path) }),
     ...buildEnvironment([], variables, secrets.valueOf),
     ...rewriteSecretPaths(path, buildEnvironment([], typed, secrets.valueOf)),
-    [SECRETS_DIR_VARIABLE]: `${path}/..data`,
+    [SECRETS_DIR_VARIABLE]: currentFilesIn(path),
   }
   let closeSocket: (() => void) | undefined
   const place = async (): Promise<boolean> => {

@@ -1,8 +1,8 @@
 // The shell script of the closed view, which has only the system's directories and the paths that the host names.
 // `closed-view.ts` supplies its arguments.
 
-import { FIND_SPARE, hideSideFiles, MADE, printPasswd, runAsFirstProcess } from './isolation-script.ts'
-import { TEMPORARY_DIRECTORIES } from './view.ts'
+import { FIND_SPARE, hideSideFiles, MADE, runAsFirstProcess } from './isolation-script.ts'
+import { TEMPORARY_DIRECTORIES } from './temporary-directories.ts'
 
 /**
  * The mount point on which a task's restricted root file system is built. Every machine has it, and the task does not
@@ -41,9 +41,8 @@ const WRITE_RESOLVER = `[ -z "$resolver" ] || [ -e /etc/resolv.conf ] ||
  * - `$1`: the mount program
  * - `$2`: the task's own mounts, as lines of fstab(5)
  * - `$3`: further such lines, which cover paths in the task's `/proc`
- * - `$4`: the working directory
- * - `$5`: the options of the tmpfs that becomes the root
- * - `$6`: the number of hidden files, which follow it
+ * - `$4`: the options of the tmpfs that becomes the root
+ * - `$5`: the number of hidden files, which follow it
  *
  * The steps are:
  *
@@ -59,18 +58,16 @@ const WRITE_RESOLVER = `[ -z "$resolver" ] || [ -e /etc/resolv.conf ] ||
  * 5. `/dev` gets its usual links. `pivot_root` enters the new root and moves the former one to `old`, where it is
  *    unmounted. A shared directory may lie at or below `/old`, so only `rmdir` may remove that directory.
  * 6. The lines in `$in_proc` come last, because `umount` needs `/proc`.
- *
- * @param stickyDirectories - The directories of the view that get the mode 1777.
  */
-const mountClosedView = (stickyDirectories: readonly string[]): string => `set -eu
-mount=$1 own=$2 in_proc=$3 cwd=$4 options=$5 hidden=$6
+const mountClosedView = (): string => `set -eu
+mount=$1 own=$2 in_proc=$3 options=$4 hidden=$5
 ${FIND_SPARE}
-shift 6
+shift 5
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 "$mount" -n -t tmpfs -o "$options" view ${VIEW_ROOT}
 cd ${VIEW_ROOT}
-mkdir -p -m 1777 ${stickyDirectories.map((path) => `.${path}`).join(' ')}
-mkdir -p old proc/nothing dev/pts dev/shm
+mkdir -p -m 1777 ${TEMPORARY_DIRECTORIES.map((path) => `.${path}`).join(' ')}
+mkdir -p old proc/nothing dev/pts
 : >${EMPTY_FILE}
 find /etc '(' -type d ! -perm -005 -o ! -type d ! -type l ! -perm -004 ')' -prune -print >proc/closed 2>proc/faults || [ $? = 1 ]
 while IFS= read -r each; do
@@ -115,15 +112,16 @@ if [ -n "$in_proc" ]; then
 fi
 ${WRITE_RESOLVER}`
 
+export const CLOSED_HOME = '/leastwise-home'
+
 /**
  * Covers the files that would stop ssh. In a user namespace, root's settings seem to belong to nobody, so ssh refuses to
- * include them. It also needs a passwd entry, and the task cannot ask a directory service for one.
+ * include them. It also needs a passwd entry, and the task cannot ask a directory service for one. ssh takes the home
+ * from the user's first entry. So the new entry comes before that of the worker's account, and keeps its name.
  *
  * This runs after `pivot_root`, where no link leads to a hidden file. A failure is accepted.
- *
- * @param replacePasswd - A command that may pipe a new `/etc/passwd` into the shell function `cover`.
  */
-const suitSsh = (replacePasswd: string): string => `cover() {
+const suitSsh = (): string => `cover() {
   (umask 022 && cat >/dev/copy && "$mount" -n --bind -o ro /dev/copy "$1") || :
   rm -f /dev/copy
 }
@@ -131,24 +129,9 @@ const suitSsh = (replacePasswd: string): string => `cover() {
   for each in /etc/ssh/ssh_config.d/*.conf /etc/crypto-policies/back-ends/openssh.config; do
     [ ! -f "$each" ] || [ ! -r "$each" ] || [ -O "$each" ] || cover "$each" <"$each"
   done
-  ${replacePasswd}
+  name=$(id -un) || name=leastwise-task
+  printf '%s\\n' "$name:x:$(id -u):$(id -g):$name:${CLOSED_HOME}:/bin/sh" | cat - /etc/passwd | cover /etc/passwd
 } >/dev/null 2>&1 || :`
 
-export function closedViewScript(): string {
-  const addMissingAccount = `id -un || ${printPasswd('$(id -u):$(id -g)', '/')} | cover /etc/passwd`
-  return [mountClosedView(['/tmp', '/var/tmp']), suitSsh(addMissingAccount), runAsFirstProcess()].join('\n')
-}
-
-/** The home of an ephemeral program in the closed view. */
-export const CLOSED_HOME = '/leastwise-home'
-
-/**
- * The closed view with an empty home. ssh takes the home from the user's first passwd entry. So the new entry comes
- * before that of the worker's account, and keeps its name.
- */
-export function ephemeralClosedViewScript(): string {
-  const createHome = `mkdir -m 700 ${CLOSED_HOME}`
-  const putAccountFirst = `name=$(id -un) || name=leastwise-task
-  printf '%s\\n' "$name:x:$(id -u):$(id -g):$name:${CLOSED_HOME}:/bin/sh" | cat - /etc/passwd | cover /etc/passwd`
-  return [mountClosedView(TEMPORARY_DIRECTORIES), createHome, suitSsh(putAccountFirst), runAsFirstProcess()].join('\n')
-}
+export const closedViewScript = (): string =>
+  [mountClosedView(), `mkdir -m 700 ${CLOSED_HOME}`, suitSsh(), runAsFirstProcess()].join('\n')

@@ -5,15 +5,10 @@
 
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { unavailable } from '../system-error.ts'
-import {
-  closedViewScript,
-  EMPTY_FILE,
-  ephemeralClosedViewScript,
-  SYSTEM_DIRECTORIES,
-  VIEW_ROOT,
-} from './closed-view-script.ts'
+import { closedViewScript, EMPTY_FILE, SYSTEM_DIRECTORIES, VIEW_ROOT } from './closed-view-script.ts'
 import { MADE } from './isolation-script.ts'
 import { isWithin, locate } from './paths.ts'
+import { tmpfsLimits } from './temporary-directories.ts'
 import type { View, ViewRequest } from './view.ts'
 
 /** Formats one line of fstab(5). ASCII white space separates the fields, so it is escaped inside a field. */
@@ -77,8 +72,9 @@ function pinningLines(
 }
 
 /** Returns the mounts of the secrets, the hidden paths and the shared directories, in their order. */
-function ownLines({ deliveryRoot, source, place, command, cwd, hide, share }: ViewRequest): readonly string[] {
-  const givenPaths = [...new Set([...share, cwd].map((path) => resolve(path)))].filter((path) => path !== '/')
+function ownLines(request: ViewRequest, share: readonly string[], shareAndCwd: readonly string[]): readonly string[] {
+  const { deliveryRoot, source, place, command, hide } = request
+  const givenPaths = [...new Set(shareAndCwd.map((path) => resolve(path)))].filter((path) => path !== '/')
   // A directory inside another shared one is visible already, and gets no mount of its own. Such a mount would be
   // unsafe, because an earlier task may have replaced the directory by a link to any place.
   const shared = givenPaths.filter((path) => !isWithin(dirname(path), givenPaths))
@@ -105,21 +101,15 @@ function ownLines({ deliveryRoot, source, place, command, cwd, hide, share }: Vi
   ]
 }
 
-function viewWith(script: string, request: ViewRequest, rootOptions: string): View {
-  const { mount, cwd, hide } = request
-  const own = ownLines(request).join('\n')
+export function closedView(request: ViewRequest, share: readonly string[], shareAndCwd: readonly string[]): View {
+  const { mount, hide } = request
+  const own = ownLines(request, share, shareAndCwd).join('\n')
   const inProc = hidingLinesInProc(hide).join('\n')
   // The script gets the hidden files once more, to cover the files that SQLite keeps beside them.
   const files = hide.map(locate).flatMap(({ real, isDirectory }) => (isDirectory ? [] : [real]))
   return {
-    text: script,
-    args: [mount, own, inProc, cwd, rootOptions, String(files.length), ...files],
+    text: closedViewScript(),
+    args: [mount, own, inProc, `mode=0755,${tmpfsLimits()}`, String(files.length), ...files],
     mountsProc: true,
   }
 }
-
-export const closedView = (request: ViewRequest): View => viewWith(closedViewScript(), request, 'mode=0755')
-
-/** @param limits - The options that limit the tmpfs with the home and the temporary directories. */
-export const ephemeralClosedView = (request: ViewRequest, limits: string): View =>
-  viewWith(ephemeralClosedViewScript(), request, `mode=0755,${limits}`)

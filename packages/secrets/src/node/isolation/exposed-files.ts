@@ -1,33 +1,26 @@
-// Warns of the worker's files that a program can reach. They stay visible, because the program may need them.
+// Finds the worker's files that a program could reach. The directories of open blocks are hidden. The other files stay
+// visible with a warning, because the program may need them.
 //
 // `cwd`, `share` and `hide` are options of `task.start`: the program's working directory, the further directories that
 // it may use, and the paths that it must not see. Each `problem` completes "the programs of tasks can ...".
 
-import { accessSync, constants, realpathSync, statSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { accessSync, constants, readdirSync, realpathSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { emitWarning, openDirectories } from '@leastwise/base/node'
 import { SYSTEM_DIRECTORIES } from './closed-view-script.ts'
+import type { IsolationRequest } from './isolation-request.ts'
 import { SIDE_SUFFIXES } from './isolation-script.ts'
 import { isWithin } from './paths.ts'
-import type { IsolationRequest } from './task-isolation.ts'
 
-/** Returns the highest directory to which other users can walk up from this one, or null if it is closed to them. */
-function topOf(directory: string): string | null {
-  if ((statSync(directory).mode & 0o001) === 0) return null
-  const parent = dirname(directory)
-  return (parent === directory ? null : topOf(parent)) ?? directory
-}
+const OTHERS_ENTER = 0o001
+const PERMISSIONS_OF_OTHERS = 0o007
 
-/**
- * Whether a user that is neither the owner nor in the group can use this real path. Root enters `cwd` for a program,
- * so a closed directory above `cwd` protects nothing.
- */
-export function isOpenToOthers(path: string, cwd = '/'): boolean {
-  const top = topOf(dirname(path))
-  // A program starts at `/` or at `cwd`. From `cwd`, it reaches the path if both lie below the same open directory.
-  const isReached = top === '/' || (top !== null && top === topOf(cwd))
-  return isReached && (statSync(path).mode & 0o007) !== 0
-}
+const canOthersEnter = (directory: string): boolean =>
+  (statSync(directory).mode & OTHERS_ENTER) !== 0 && (directory === '/' || canOthersEnter(dirname(directory)))
+
+/** Whether a user that is neither the owner nor in the group can use this real path. */
+export const isOpenToOthers = (path: string): boolean =>
+  canOthersEnter(dirname(path)) && (statSync(path).mode & PERMISSIONS_OF_OTHERS) !== 0
 
 /** Returns the real paths that pass the test. A missing path, or one whose test throws, is left out. */
 const realPathsOf = (paths: readonly string[], test: (real: string) => boolean = () => true): readonly string[] =>
@@ -38,6 +31,32 @@ const realPathsOf = (paths: readonly string[], test: (real: string) => boolean =
       return []
     }
   })
+
+const listOpenBlocks = (): readonly string[] => Array.from(openDirectories(), ({ directory }) => directory)
+
+/** Returns the paths that hide all of `path`, except for the directories in `named`. */
+function listAllBut(named: readonly string[], path: string): readonly string[] {
+  if (named.includes(path)) return []
+  if (!named.some((directory) => isWithin(directory, [path]))) return [path]
+  // A mount on a link would hide its target.
+  const entries = readdirSync(path, { withFileTypes: true }).filter((entry) => entry.isFile() || entry.isDirectory())
+  return entries.flatMap(({ name }) => listAllBut(named, join(path, name)))
+}
+
+/**
+ * Returns the real paths that hide the open blocks of this process from a program with the worker's user. A directory
+ * that `cwd` or `share` names stays visible.
+ *
+ * @param hidden - Real paths that are hidden already.
+ */
+export function listBlocksToHide(cwdAndShare: readonly string[], hidden: readonly string[]): readonly string[] {
+  const named = realPathsOf(cwdAndShare).filter((path) => path !== '/')
+  const visible = [...named, ...SYSTEM_DIRECTORIES]
+  const blocks = realPathsOf(listOpenBlocks(), (real) => isWithin(real, visible))
+  const paths = [...new Set(blocks.flatMap((block) => listAllBut(named, block)))]
+  // A path inside a hidden directory is no longer there to be covered.
+  return paths.filter((path) => !isWithin(path, hidden) && !isWithin(dirname(path), paths))
+}
 
 /** Each problem warns once, because each task may have other paths. */
 const warned = new Set<string>()
@@ -68,7 +87,6 @@ export function warnOfExposedFiles(
   { hide, share, cwd }: Required<Pick<IsolationRequest, 'cwd' | 'hide' | 'share'>>,
   isRoot: boolean,
 ): void {
-  // `shared[0]` is the real path of `cwd`.
   const shared = realPathsOf([cwd, ...share])
   // Hiding a single file covers only the file that is there now. A later file in a reachable directory is visible.
   warnOf(
@@ -76,15 +94,14 @@ export function warnOfExposedFiles(
     // SQLite keeps further files with these suffixes beside a database.
     hide.flatMap((path) => [path, ...SIDE_SUFFIXES.map((suffix) => path + suffix)]),
     (real) =>
-      statSync(real).isFile() &&
-      (isRoot ? isOpenToOthers(real, shared[0]) : isWithin(real, [...shared, ...SYSTEM_DIRECTORIES])),
+      statSync(real).isFile() && (isRoot ? isOpenToOthers(real) : isWithin(real, [...shared, ...SYSTEM_DIRECTORIES])),
   )
   // The programs of root have users of their own. The other problems need a program with the worker's user.
   if (isRoot) return
   warnOf(
-    'read and change the keys of another block here; add it to hide',
-    Array.from(openDirectories(), ({ directory }) => directory),
-    (real) => isWithin(real, shared) && !isWithin(real, hide),
+    'read and change the keys of another block here; name another directory in cwd and share',
+    listOpenBlocks(),
+    (real) => shared.includes(real) && !isWithin(real, hide),
   )
   // A read-only file can be replaced through its directory.
   const code = [process.execPath, ...mainScript()].flatMap((path) => [path, dirname(path)])

@@ -9,8 +9,8 @@ import { accessSync, closeSync, constants, existsSync, openSync, readdirSync, re
 import { resolve } from 'node:path'
 import { unavailable } from '../system-error.ts'
 import { findProgram, lacksOption } from '../system-programs.ts'
+import type { IsolationPlan } from './isolation-request.ts'
 import { carried, launchScript } from './isolation-script.ts'
-import type { IsolationPlan } from './task-isolation.ts'
 
 /** `O_CLOEXEC` as proc_pid_fdinfo(5) shows it. */
 const CLOSED_ON_EXEC = 0o2000000

@@ -20,7 +20,7 @@ export interface IsolationCapabilities {
   readonly root: boolean
   /** The isolation levels that passed the test, strongest first. */
   readonly levels: readonly IsolationLevel[]
-  /** Whether level `namespace` can show the task its files under `/run/secrets`. */
+  /** Whether level `namespace` can show the task its files under `/run/secrets`, also without the option `share`. */
   readonly runSecrets: boolean
   /** The absolute paths of the programs that level `namespace` uses. A missing program is `null`. */
   readonly programs: Readonly<Record<IsolationProgram, string | null>>

@@ -1,8 +1,6 @@
 // A view is the file system that a task sees. The open view is the machine's own, without the hidden paths. The closed
-// view has only the system's directories and the shared ones.
-
-/** An ephemeral program has its own directories at these paths, in both views. */
-export const TEMPORARY_DIRECTORIES: readonly string[] = ['/tmp', '/var/tmp', '/dev/shm']
+// view has only the system's directories and the shared ones. In both, the task has its own home and temporary
+// directories.
 
 export interface TaskUser {
   readonly uid: number
@@ -20,10 +18,7 @@ export interface ViewRequest {
   /** The path at which the task sees those files. */
   readonly place: string
   readonly command: string
-  /** The view's script enters this directory, with the worker's rights. */
-  readonly cwd: string
   readonly hide: readonly string[]
-  readonly share: readonly string[]
 }
 
 /** A shell script with its positional arguments, from `$1` on. */

@@ -9,11 +9,12 @@
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
-import { isError } from '@leastwise/base'
+import { having, isError, type Rules, readOptions } from '@leastwise/base'
 import { SecretsError } from '../../errors.ts'
 import { Secret } from '../../secret.ts'
 import type { IsolationCapabilities, IsolationLevel, IsolationProgram } from '../isolation/isolation-capabilities.ts'
-import { type IsolationRequest, planIsolation } from '../isolation/task-isolation.ts'
+import type { IsolationRequest } from '../isolation/isolation-request.ts'
+import { planIsolation } from '../isolation/task-isolation.ts'
 import { drawTaskUser } from '../isolation/task-user.ts'
 import { findProgram, PROGRAM_DIRECTORIES } from '../system-programs.ts'
 import type { TmpfsMount } from '../tmpfs/tmpfs-mount.ts'
@@ -23,6 +24,8 @@ import { startTask } from './start-task.ts'
 export interface ProbeIsolationOptions {
   readonly signal: AbortSignal
 }
+
+const PROBE_OPTIONS: Rules<ProbeIsolationOptions> = { signal: having('aborted', 'an AbortSignal') }
 
 /** A level passes the probe only if the task can read its own file, and cannot read the other task's file, `$1`. */
 const PROBE = 'test "$(cat "$LEASTWISE_SECRETS_DIR/own")" = own || exit 1; cat "$1" >/dev/null 2>&1 && exit 2; exit 0'
@@ -115,8 +118,9 @@ async function attempt(
  */
 export async function probeIsolation(
   mount: TmpfsMount,
-  { signal }: ProbeIsolationOptions,
+  options: ProbeIsolationOptions,
 ): Promise<IsolationCapabilities> {
+  const { signal } = readOptions('probeIsolation', options, PROBE_OPTIONS)
   return (await probeLevels(mount, signal)).capabilities
 }
 

@@ -61,10 +61,7 @@ export function createTaskEnding(parts: EndingParts): TaskEnding {
     ending.abort()
     // SIGKILL comes first, so no program reads a file that is being overwritten.
     const wiped = Promise.all([programs.kill(), files.close()])
-    // If the worker runs as root, each program has a Unix user of its own. After `endUsers`, the worker may remove the
-    // files that those users have left in `/dev/shm`.
-    const usersEnded = programs.ended().then(files.endUsers)
-    const allSettled = Promise.allSettled([wiped, usersEnded, parts.pendingDecision()])
+    const allSettled = Promise.allSettled([wiped, programs.ended(), parts.pendingDecision()])
     if (isFirstCall) void allSettled.then(gone.markReached)
 
     await wiped

@@ -1,10 +1,11 @@
-// Removes the files of ephemeral programs on a machine without namespaces. `temporary-homes.ts` decides when.
+// Removes the files of programs on a machine without namespaces. `temporary-homes.ts` decides when.
 //
 // A holder is the worker's directory with one program's `HOME` and `TMPDIR`. Each removal of files runs as the program's
 // user, so no link can lead it to the files of others. The worker itself removes only empty directories that it has made.
 
 import { existsSync, lstatSync, readdirSync, rmdirSync } from 'node:fs'
-import { type TaskUser, TEMPORARY_DIRECTORIES } from '../isolation/view.ts'
+import { TEMPORARY_DIRECTORIES } from '../isolation/temporary-directories.ts'
+import type { TaskUser } from '../isolation/view.ts'
 import { startTaskUntil } from '../processes/start-task.ts'
 import { PROGRAM_DIRECTORIES } from '../system-programs.ts'
 
@@ -71,11 +72,11 @@ export function removeEmptyHolder(holder: string): boolean {
   return !isOwnDirectory(holder)
 }
 
-function findOwner(path: string): number | undefined {
+function findOwner(path: Buffer): number | undefined {
   try {
     return lstatSync(path).uid
   } catch {
-    // The entry is gone, has a name that is not UTF-8, or is another user's FUSE mount.
+    // The entry is gone, or is another user's FUSE mount.
     return undefined
   }
 }
@@ -83,8 +84,9 @@ function findOwner(path: string): number | undefined {
 /** Throws if the directory cannot be listed, because a sweep would then spare nothing there. */
 function listEntriesOf(directory: string, uid: number): readonly string[] {
   if (!existsSync(directory)) return []
-  const paths = readdirSync(directory).map((name) => `${directory}/${name}`)
-  return paths.filter((path) => findOwner(path) === uid)
+  // A name need not be UTF-8.
+  const paths = readdirSync(directory, 'buffer').map((name) => Buffer.concat([Buffer.from(`${directory}/`), name]))
+  return paths.filter((path) => findOwner(path) === uid).map(String)
 }
 
 /** Returns the paths that a user owns directly in the machine's temporary directories. */
@@ -93,11 +95,11 @@ export const listTemporaryEntries = ({ uid }: TaskUser): readonly string[] =>
 
 const escapePattern = (path: string): string => path.replace(/[*?[\\]/g, '\\$&')
 
-/** Removes what a user owns directly in the machine's temporary directories, except for the paths in `spared`. */
-export async function sweep(user: TaskUser, spared: readonly string[]): Promise<void> {
+/** Removes what a user owns directly in these temporary directories, except for the paths in `spared`. */
+export async function sweep(user: TaskUser, directories: readonly string[], spared: readonly string[]): Promise<void> {
   // The slash makes `find` follow a directory that is a link.
-  const directories = TEMPORARY_DIRECTORIES.map((directory) => `${directory}/`)
-  const ownEntries = [...directories, '-mindepth', '1', '-maxdepth', '1', '-user', String(user.uid)]
+  const startingPoints = directories.map((directory) => `${directory}/`)
+  const ownEntries = [...startingPoints, '-mindepth', '1', '-maxdepth', '1', '-user', String(user.uid)]
   const exceptions = spared.flatMap((path) => ['!', '-path', escapePattern(path)])
   // `-exec` cannot run the script, because `find` would replace each `{}` in it.
   const removeFound = 'find "$@" -print0 | xargs -0 sh -c "$0" sh'

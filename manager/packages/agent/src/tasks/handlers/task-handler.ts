@@ -38,7 +38,8 @@ export interface HandledTask<Spec = unknown> extends AgentTask<Spec> {
    *
    * The program starts in `/`, and inherits no environment variable. If this process runs as root, the program runs as
    * a separate user. Otherwise, on Linux, the program sees only the system's directories, `cwd` and the directories in
-   * the node's option `share`. With the node's option `ephemeral`, the program starts in an empty home of its own.
+   * the node's option `share`. It has its own home and temporary directories, and with the node's option `ephemeral`,
+   * it starts in that home.
    *
    * When the task is stopped, the program gets SIGTERM, and SIGKILL after the grace period. While the task is not being
    * stopped, aborting `signal` kills the program at once.

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { acquireSocketLock, translateSocketError } from '@leastwise/base/node'
+import { acquireSocketLock, openDirectories, translateSocketError } from '@leastwise/base/node'
 import { ClusterError } from '../../errors.ts'
 import { workerSocketPath } from '../socket-paths.ts'
 
@@ -20,5 +20,11 @@ export async function lockDataDirectory(
     throw translateSocketError(error, shown, ClusterError)
   })
   if (leave === null) throw new ClusterError('ALREADY_RUNNING', `another worker runs in ${shown}; stop it first`)
-  return leave
+  // A worker in this process hides the listed directories from its programs.
+  const held = { directory: dataDirectory }
+  openDirectories().add(held)
+  return () => {
+    openDirectories().delete(held)
+    leave()
+  }
 }

@@ -1,6 +1,6 @@
 // Ends a program without isolation if this process dies. The keeper is a shell that outlives this process.
 
-import { SECRETS_DIR_VARIABLE } from '../../isolation/task-isolation.ts'
+import { SECRETS_DIR_VARIABLE } from '../../isolation/isolation-request.ts'
 import { startKeeper } from '../../processes/process-watch.ts'
 
 /** The keeper of one program. It must be started before that program. */

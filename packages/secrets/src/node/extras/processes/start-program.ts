@@ -2,9 +2,10 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { withoutPrototype } from '@leastwise/base'
+import { checkArgument, numberRule, OBJECT, readOptions, withoutPrototype } from '@leastwise/base'
 import { parseProcessGroup } from '../../../linux/proc-text.ts'
 import { flatten, programsOf, type TaskProcess } from '../../processes/process-tree.ts'
+import { WORDS } from '../../processes/program-rules.ts'
 import { createReload } from '../../processes/reload-signal.ts'
 import type { RunningTask, TaskExit } from '../../processes/start-task.ts'
 import { sendSignal, startOf, systemProcesses, until } from '../../processes/task-processes.ts'
@@ -22,6 +23,8 @@ export interface RunningProgram extends Pick<RunningTask, 'pid' | 'reload'> {
   /** Passes on a signal that this process has received, unless a terminal has also sent it to the program. */
   readonly forward: (name: NodeJS.Signals) => void
 }
+
+const START_PROGRAM_OPTIONS = { env: OBJECT, graceMs: numberRule('a number from 0 up', (ms) => ms >= 0) }
 
 /** Skips a process that this user may not inspect or signal, such as a child of `sudo`. */
 function ifPermitted<Result>(act: () => Result): Result | null {
@@ -76,9 +79,12 @@ function trackProcesses(programPid: number) {
  * @throws Error of `node:child_process` if the program cannot be started.
  */
 export async function startProgram(
-  [command = '', ...args]: readonly string[],
-  { env, graceMs }: { readonly env: NodeJS.ProcessEnv; readonly graceMs: number },
+  words: readonly string[],
+  options: { readonly env: NodeJS.ProcessEnv; readonly graceMs: number },
 ): Promise<RunningProgram> {
+  checkArgument('startProgram', 'the command', words, WORDS)
+  const { env, graceMs } = readOptions('startProgram', options, START_PROGRAM_OPTIONS)
+  const [command = '', ...args] = words
   // Node can create a process group only together with a session, and a new session has no terminal. So the program
   // gets a group of its own (`detached`) only if there is no terminal to lose.
   const { hasTerminal } = groupOf(process.pid)

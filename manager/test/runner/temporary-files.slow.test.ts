@@ -29,7 +29,7 @@ function createDirectoryIn(parent: string, mode: number): string {
 
 const waitFor = (path: string): string => `until [ -e ${path} ]; do sleep 0.05; done`
 
-async function openCluster(level: string, options: Partial<NodeOptions> = { ephemeral: true }) {
+async function openCluster(level: string, options: Partial<NodeOptions> = {}) {
   if (level === 'uid') mockFs('accessSync', /\/unshare$/, failWith('ENOENT'))
   const directory = tempDir()
   const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
@@ -58,22 +58,22 @@ async function openCluster(level: string, options: Partial<NodeOptions> = { ephe
 }
 
 describe.each(['namespace', 'uid'])('a node under root at level %s', requires('root', 'namespaces'), (level) => {
-  it.each([{}, { ephemeral: false }])('shares /tmp, and has no home, with the options %j', async (options) => {
+  it.each([{ share: ['/tmp'] }, { ephemeral: false }])('shares /tmp with the options %j', async (options) => {
     const { run, print } = await openCluster(level, options)
     const copy = unusedPathIn('/tmp')
-    await run('sh', '-c', `umask 022; wc -c <${SECRET} >${copy}`)
-    expect(await print(`cat ${copy}; echo "$HOME $PWD $TMPDIR"`)).toBe('5\n/ /')
+    await run('sh', '-c', `wc -c <${SECRET} >${copy}`)
+    expect(await print(`cat ${copy}; echo "$PWD $TMPDIR"`)).toBe('5\n/')
   })
 
-  it('with ephemeral, starts a command in an empty home, and keeps none of its files', async () => {
+  it('starts a command with an empty home, and keeps none of its files', async () => {
     const { run } = await openCluster(level)
     const copies = TEMPORARY_DIRECTORIES.map(unusedPathIn)
-    const script = `[ "$PWD" = "$HOME" ] && [ -z "$(ls -A)" ] && tee copy ${copies.join(' ')} <${SECRET} >/dev/stdout`
+    const script = `[ "$PWD" = / ] && cd && [ -z "$(ls -A)" ] && tee copy ${copies.join(' ')} <${SECRET} >/dev/stdout`
     expect(await run('sh', '-c', script)).toMatchObject({ state: 'complete' })
     expect(copies.filter((path) => existsSync(path))).toEqual([])
   })
 
-  it("with ephemeral, hides a service's files from a task, and removes them after its last copy", async () => {
+  it("hides a service's files from a task, and removes them after its last copy", async () => {
     const { manager, work, print } = await openCluster(level)
     const [copy, signs] = [unusedPathIn('/tmp'), createDirectoryIn('/run', 0o777)]
     const command = ['sh', '-c', `cat ${SECRET} >${copy} && touch ${signs}/$LEASTWISE_TASK_ID && exec sleep 600`]
@@ -96,7 +96,7 @@ describe.each(['namespace', 'uid'])('a node under root at level %s', requires('r
   })
 
   it('with ephemeral, gives each program of a function its own home, and keeps files in cwd', async () => {
-    const { inFunction } = await openCluster(level)
+    const { inFunction } = await openCluster(level, { ephemeral: true })
     const cwd = createDirectoryIn('/run', 0o777)
     const output = await inFunction(async (task) => {
       await task.spawn('sh', ['-c', 'touch kept ~/lost'], { cwd })
@@ -105,22 +105,22 @@ describe.each(['namespace', 'uid'])('a node under root at level %s', requires('r
     expect(output).toEqual({ code: 0, signal: null, stdout: 'kept\n1000\n', stderr: '' })
   })
 
-  it('with ephemeral, keeps the HOME that a program was given', async () => {
+  it('keeps the HOME that a program was given', async () => {
     const { print } = await openCluster(level)
     expect(await print('echo "$HOME"', { env: { HOME: '/srv' } })).toBe('/srv')
   })
 
-  it('with ephemeral, ignores the option share, also in /tmp', async () => {
-    const { print } = await openCluster(level, { ephemeral: true, share: [createDirectoryIn('/tmp', 0o755)] })
-    expect(await print(`cat ${SECRET} | wc -c`)).toBe('5')
+  it('lets a program copy its directory of secrets', async () => {
+    const { print } = await openCluster(level)
+    expect(await print('cp -r "$LEASTWISE_SECRETS_DIR" ~/copy; wc -c <~/copy/db')).toBe('5')
   })
 
-  it('with ephemeral, refuses a cwd that the program cannot enter', async () => {
+  it('refuses a cwd that the program cannot enter', async () => {
     const { print } = await openCluster(level)
     const cwd = createDirectoryIn('/run', 0o700)
     await expect(print('true', { cwd })).rejects.toMatchObject({
       code: 'TASK_INVALID',
-      message: `under root, an ephemeral program enters cwd as its own user, who cannot pass ${cwd}; choose another cwd`,
+      message: `under root, a program enters cwd as its own user, who cannot pass ${cwd}; choose another cwd`,
     })
   })
 
@@ -148,7 +148,7 @@ describe.each(['namespace', 'uid'])('a node under root at level %s', requires('r
   })
 })
 
-describe('an ephemeral node under root', requires('root', 'namespaces'), () => {
+describe('a node under root', requires('root', 'namespaces'), () => {
   it('rejects a command in /tmp as a fault of the task', async () => {
     const { run } = await openCluster('namespace')
     const tool = join(createDirectoryIn('/tmp', 0o755), 'tool')
@@ -157,8 +157,27 @@ describe('an ephemeral node under root', requires('root', 'namespaces'), () => {
     expect([state, message]).toEqual(['rejected', expect.stringMatching(/^TASK_INVALID: the command is in \/tmp, /)])
   })
 
-  it('rejects a command at level uid if it has no place for a home', async () => {
-    const { run } = await openCluster('uid')
+  it('rejects a program if a share lies in /tmp, and names the remedy', async () => {
+    const { run } = await openCluster('namespace', { share: [createDirectoryIn('/tmp', 0o755)] })
+    expect((await run('true')).message).toMatch(/^TASK_INVALID: share \S+ is in \/tmp, .* add '\/tmp' to share/)
+  })
+
+  it('refuses wrong arguments of task.spawn', async () => {
+    const { inFunction } = await openCluster('namespace')
+    const wrongArguments = [[''], ['true', 'a b'], ['true', [], { shell: true }], ['true', [], { env: { PORT: 80 } }]]
+    await inFunction(async (task) => {
+      for (const given of wrongArguments) await expect(task.spawn(...(given as [string]))).rejects.toThrow(TypeError)
+    })
+  })
+
+  it('starts a command at level uid without a home if it has no place for one', async () => {
+    const { print } = await openCluster('uid')
+    mockFs('mkdtempSync', /ephemeral-$/, failWith('EROFS'))
+    expect(await print('echo "$HOME"')).toBe('/')
+  })
+
+  it('rejects an ephemeral command at level uid if it has no place for a home', async () => {
+    const { run } = await openCluster('uid', { ephemeral: true })
     mockFs('mkdtempSync', /ephemeral-$/, failWith('EROFS'))
     expect((await run('true')).message).toMatch(/^ISOLATION_UNAVAILABLE: this machine has no place for the home/)
   })
@@ -167,10 +186,8 @@ describe('an ephemeral node under root', requires('root', 'namespaces'), () => {
     const { print } = await openCluster('uid')
     const holders: string[] = []
     mockFs('mkdtempSync', /ephemeral-$/, (real) => holders[holders.push(String(real())) - 1])
-    const restore = mockFs('accessSync', '/bin/sh', () => {
-      restore()
-      failWith('EACCES')()
-    })
+    // The start checks the shell once more, after the home is there.
+    mockFs('accessSync', /\/sh$/, (real) => (!holders.some(existsSync) ? real() : failWith('EACCES')()))
     await expect(print('true')).rejects.toThrow('EACCES')
     expect(holders.map((path) => existsSync(path))).toEqual([false])
   })

@@ -2,14 +2,13 @@ import { spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import fs from 'node:fs'
+import { createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { dangerouslyWriteSecretsToDisk, type ReceiveOptions, type StartOptions } from '@leastwise/secrets/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { sharedMemory } from '../../../../packages/secrets/src/node/worker/shared-memory.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { collectWarnings } from '../../../support/warnings.ts'
 import { failWith, imitate, mockFs } from '../mock-fs.ts'
 import { openLinkedPair, startReceiver } from '../support.ts'
 import { freshRoot } from '../tmpfs-root.ts'
@@ -31,7 +30,7 @@ function createDirectory(path: string, mode: number): string {
   return path
 }
 
-/** Returns a function that begins a task. Its programs are ephemeral, unless their options say otherwise. */
+/** Returns a function that begins a task. A script without `cwd` and `ephemeral` enters its home first. */
 async function openWorker(options: Partial<ReceiveOptions> = { tmpfs: createDirectory(freshRoot(), 0o755) }) {
   const { identity, grant } = await openLinkedPair()
   const { runs, started, errors } = startReceiver({ identity, ...options })
@@ -39,8 +38,10 @@ async function openWorker(options: Partial<ReceiveOptions> = { tmpfs: createDire
     const at = runs.length
     await grant(`task-${at}`)
     const task = await started(at)
-    const start = async (script: string, more: StartOptions = {}) =>
-      await task.start('sh', ['-c', `exec 2>&1; ${script}`], { ephemeral: true, stdio: 'pipe', ...more })
+    const start = async (script: string, more: StartOptions = {}) => {
+      const enterHome = 'cwd' in more || 'ephemeral' in more ? '' : 'cd;'
+      return await task.start('sh', ['-c', `exec 2>&1; ${enterHome} ${script}`], { stdio: 'pipe', ...more })
+    }
     const run = async (script: string, more: StartOptions = {}): Promise<string> => {
       const { child, exited } = await start(script, more)
       const [output] = await Promise.all([text(child.stdout!), exited])
@@ -60,7 +61,7 @@ async function openWorker(options: Partial<ReceiveOptions> = { tmpfs: createDire
   }
 }
 
-describe('an ephemeral program in a namespace', requires('namespaces'), () => {
+describe('a program in a namespace', requires('namespaces'), () => {
   it('shares no temporary file with the machine, another task or the next program', async () => {
     const begin = await openWorker()
     const [writer, reader] = [await begin(), await begin()]
@@ -72,11 +73,44 @@ describe('an ephemeral program in a namespace', requires('namespaces'), () => {
     expect(copies.filter((path) => fs.existsSync(path))).toEqual([])
   })
 
-  it('begins in an empty home that its account names, and is the first that the kernel kills', async () => {
+  it('has an empty home that its account names', async () => {
     const { run } = await (await openWorker())()
-    const script = `[ "$PWD" = "$HOME" ] && getent passwd "$(id -u)" | grep -c ":$HOME:"; ls -A; cat /proc/self/oom_score_adj`
-    expect(await run(script)).toBe('1\n1000')
-    expect(await run('echo "$HOME"; ls -A', { env: { HOME: '/srv' } })).toBe('/srv')
+    expect(await run('getent passwd "$(id -u)" | grep -c ":$HOME:"; ls -A')).toBe('1')
+    expect(await run('echo "$HOME"; ls -A', { ephemeral: true, env: { HOME: '/srv' } })).toBe('/srv')
+  })
+
+  it.each([
+    ['-900', '-400'],
+    ['0', '500'],
+    ['700', '1000'],
+  ])('asks for the OOM score of its worker plus 500: %s gives %s', async (ofWorker, expected) => {
+    const { task } = await (await openWorker())()
+    mockFs('readFileSync', '/proc/self/oom_score_adj', () => `${ofWorker}\n`)
+    const { child } = await task.start('true')
+    expect(child.spawnargs.slice(-3)).toEqual([expected, '/', 'true'])
+  })
+
+  it.each(['/tmp', '/var/tmp'])("gets the machine's %s with the option share, and keeps the others", async (shared) => {
+    const { run } = await (await openWorker())()
+    const paths = ['/tmp', '/var/tmp', '/dev/shm'].map((directory) => unusedPathIn(directory))
+    expect(await run(`touch ${paths.join(' ')}`, { share: [shared] })).toBe('')
+    expect(paths.filter((path) => fs.existsSync(path)).map(dirname)).toEqual([shared])
+  })
+
+  it('reaches a socket, a cwd and a command in a shared /tmp', async () => {
+    const { task } = await (await openWorker())()
+    const cwd = createDirectory(unusedPathIn('/tmp'), 0o755)
+    await using server = createServer().listen({ path: join(cwd, 'socket'), writableAll: true })
+    await once(server, 'listening')
+    fs.writeFileSync(join(cwd, 'tool'), '#!/bin/sh\n[ -S socket ] && [ -w socket ]', { mode: 0o755 })
+    const { exited } = await task.start(join(cwd, 'tool'), [], { cwd, share: ['/tmp'] })
+    expect(await exited).toEqual({ code: 0, signal: null })
+  })
+
+  it('copies and lists its secrets as those of an ordinary directory', async () => {
+    const { run } = await (await openWorker())()
+    const script = 'cp -r "$LEASTWISE_SECRETS_DIR" copy; cat copy/db; find "$LEASTWISE_SECRETS_DIR" -type f | wc -l'
+    expect(await run(script)).toBe('one1')
   })
 
   it("gets its own directory for the cwd '/tmp'", async () => {
@@ -94,7 +128,7 @@ describe('an ephemeral program in a namespace', requires('namespaces'), () => {
 
   it('is refused if the option is no boolean', async () => {
     const { run } = await (await openWorker())()
-    await expect(run('true', { ephemeral: 'no' as unknown as boolean })).rejects.toThrow('ephemeral is')
+    await expect(run('true', { ephemeral: 'no' as unknown as boolean })).rejects.toThrow('task.start: ephemeral')
   })
 })
 
@@ -111,10 +145,8 @@ describe('options whose class has a member ephemeral', requires('namespaces'), (
     expect(await workingDirectoryWith(true)).toMatch(/^\/\S+home$/)
   })
 
-  it.each([() => true, 'a word'])('start an ordinary program with a warning if it is %s', async (member) => {
-    const warnings = collectWarnings('LEASTWISE_UNCHECKED')
-    expect(await workingDirectoryWith(member)).toBe('/')
-    expect(warnings()).toEqual(['task.start ignores an inherited ephemeral; give true or false'])
+  it.each([() => true, 'a word'])('are refused if it is %s', async (member) => {
+    await expect(workingDirectoryWith(member)).rejects.toThrow('task.start: ephemeral')
   })
 })
 
@@ -152,11 +184,22 @@ describe('a program under root', requires('root', 'namespaces'), () => {
     for (const [command, options, what] of [
       ['true', { cwd: directory }, `cwd ${directory}`],
       ['true', { cwd: link }, `cwd ${link}`],
-      ['true', { share: ['/tmp'] }, 'share /tmp'],
+      ['true', { share: [directory] }, `share ${directory}`],
+      ['true', { cwd: directory, share: ['/tmp'] }, `cwd ${directory}`],
       [join(directory, 'tool'), {}, 'the command'],
       ['tool', { env: { PATH: `${directory}:/usr/bin` } }, 'the command'],
     ] as const)
-      await expect(task.start(command, [], { ...options, ephemeral: true })).rejects.toThrow(`${what} is in /tmp`)
+      await expect(task.start(command, [], options)).rejects.toThrow(
+        `${what} is in /var/tmp, and each program has its own /var/tmp; add '/var/tmp' to share`,
+      )
+    await expect(task.start('true', [], { share: ['/dev/shm'] })).rejects.toThrow('its own /dev/shm; choose another')
+  })
+
+  it("does not get the machine's /tmp through a link that an earlier step has left", async () => {
+    const { run } = await (await openWorker())()
+    const link = unusedPathIn('/run')
+    fs.symlinkSync('/tmp', link)
+    await expect(run('true', { share: [link] })).rejects.toThrow(`share ${link} is in /tmp`)
   })
 
   it('enters a directory of its group', async () => {
@@ -165,22 +208,20 @@ describe('a program under root', requires('root', 'namespaces'), () => {
     fs.chownSync(cwd, 0, Number(await run('id -g')))
     expect(await run('touch a && ls', { cwd })).toBe('a')
   })
-
-  it('needs a note of its user only when it is not ephemeral', async () => {
-    using noteUser = vi.spyOn(sharedMemory, 'noteUser')
-    const { run } = await (await openWorker())()
-    await run('true')
-    await run('true', { files: {} })
-    expect(noteUser).not.toHaveBeenCalled()
-    await run('true', { ephemeral: false })
-    await run('true', { ephemeral: false })
-    expect(noteUser).toHaveBeenCalledOnce()
-  })
 })
 
 const withoutNamespaces = (): unknown => mockFs('accessSync', /\/unshare$/, failWith('ENOENT'))
 
-describe.each(['namespace', 'uid'])('an ephemeral program at level %s', requires('root', 'namespaces'), (level) => {
+describe.each(['namespace', 'uid'])('a program at level %s', requires('root', 'namespaces'), (level) => {
+  it('starts in / above the OOM score of its worker, or with ephemeral in its home at the highest score', async () => {
+    if (level === 'uid') withoutNamespaces()
+    const { run } = await (await openWorker())()
+    const score = Math.min(1000, Number(fs.readFileSync('/proc/self/oom_score_adj', 'utf8')) + 500)
+    const script = 'pwd; cat /proc/self/oom_score_adj'
+    expect(await run(script, { ephemeral: false })).toBe(`/\n${score}`)
+    expect(await run(script, { ephemeral: true })).toMatch(/^\/\S+home\n1000$/)
+  })
+
   it('passes no private directory through a link that an earlier step has left', async () => {
     if (level === 'uid') withoutNamespaces()
     const { run } = await (await openWorker())()
@@ -197,7 +238,7 @@ describe.each(['namespace', 'uid'])('an ephemeral program at level %s', requires
   })
 })
 
-describe('an ephemeral program at level uid', requires('root', 'tmpfs', 'setpriv'), () => {
+describe('a program at level uid', requires('root', 'tmpfs', 'setpriv'), () => {
   async function openContainer() {
     withoutNamespaces()
     return await openWorker()
@@ -217,6 +258,13 @@ describe('an ephemeral program at level uid', requires('root', 'tmpfs', 'setpriv
     expect(writer.errors).toEqual([])
   })
 
+  it('leaves no file whose name is not UTF-8', async () => {
+    const { run } = await (await openContainer())()
+    const prefix = unusedPathIn('/tmp')
+    expect(await run(`touch "${prefix}$(printf '\\377')"`)).toBe('')
+    expect(fs.readdirSync('/tmp').filter((name) => `/tmp/${name}`.startsWith(prefix))).toEqual([])
+  })
+
   it('cannot replace a path that root removes', async () => {
     const { run } = await (await openContainer())()
     expect(await run('mv "$HOME" "$HOME.2"; mv "${HOME%/*}" "${HOME%/*}.2"')).toMatch(/^mv: .*\nmv: .*$/)
@@ -232,13 +280,25 @@ describe('an ephemeral program at level uid', requires('root', 'tmpfs', 'setpriv
     expect(fs.existsSync(path)).toBe(false)
   })
 
-  it('keeps the result of a program that was not ephemeral', async () => {
+  it('keeps the umask, and its result, only in the directory that it shares', async () => {
     const { run, hold } = await (await openContainer())()
-    const path = unusedPathIn('/tmp')
+    const paths = ['/tmp', '/var/tmp', '/dev/shm'].map((directory) => unusedPathIn(directory))
     const { end } = await hold('true')
-    await run(`touch ${path}`, { ephemeral: false })
+    const output = await run(`touch ${paths.join(' ')}; umask; echo "$TMPDIR"`, { share: ['/tmp'] })
+    expect(output).toBe(spawnSync('sh', ['-c', 'umask'], { encoding: 'utf8' }).stdout.trim())
     await end()
+    expect(paths.filter((path) => fs.existsSync(path)).map(dirname)).toEqual(['/tmp'])
+  })
+
+  it('leaves nothing in /dev/shm when it is killed', async () => {
+    const { task } = await (await openContainer())()
+    const path = unusedPathIn('/dev/shm')
+    const program = await task.start('sh', ['-c', `touch ${path}; echo; ${WAIT}`], { stdio: 'pipe' })
+    await once(program.child.stdout!, 'data')
     expect(fs.existsSync(path)).toBe(true)
+    program.signal('SIGKILL')
+    await program.exited
+    expect(fs.existsSync(path)).toBe(false)
   })
 
   it.each([false, true])('keeps a workspace in /tmp, if another program runs: %s', async (isBusy) => {
@@ -258,8 +318,8 @@ describe('an ephemeral program at level uid', requires('root', 'tmpfs', 'setpriv
     const workspace = createDirectory(unusedPathIn('/tmp'), 0o700)
     fs.chownSync(workspace, uid, uid)
     const oddEntry = createDirectory(unusedPathIn('/tmp'), 0o700)
-    // A long name that is not UTF-8 gives this error.
-    mockFs('lstatSync', oddEntry, failWith('ENAMETOOLONG'))
+    // The FUSE mount of another user gives this error.
+    mockFs('lstatSync', oddEntry, failWith('EACCES'))
     await run('touch app', { cwd: workspace })
     mockFs('readdirSync', '/tmp', failWith('EMFILE'))
     await expect(run('true', { files: {} })).rejects.toThrow('EMFILE')
@@ -286,7 +346,8 @@ describe('an ephemeral program at level uid', requires('root', 'tmpfs', 'setpriv
     mockFs('lstatSync', '/tmp', withoutStickyBit)
     expect(await run('pwd')).toMatch(/^\/dev\/shm\/ephemeral-\w+\/home$/)
     mockFs('mkdtempSync', '/dev/shm/ephemeral-', failWith('EROFS'))
-    await expect(run('pwd')).rejects.toMatchObject({
+    expect(await run('echo "$HOME $TMPDIR"; umask')).toBe('/ \n0077')
+    await expect(run('pwd', { ephemeral: true })).rejects.toMatchObject({
       code: 'ISOLATION_UNAVAILABLE',
       message: expect.stringContaining('(/tmp: other users can rename its entries; /dev/shm: EROFS)') as string,
     })
@@ -298,7 +359,7 @@ describe('an ephemeral program at level uid', requires('root', 'tmpfs', 'setpriv
     mockFs('mkdtempSync', /ephemeral-$/, (real) => holders[holders.push(String(real())) - 1])
     await expect(run('true', { env: { 'a-b': '' } })).rejects.toThrow('the variable "a-b"')
     mockFs('mkdirSync', /ephemeral-\w+\/tmp$/, failWith('ENOSPC'))
-    await expect(run('true')).rejects.toThrow('ENOSPC')
+    await expect(run('true', { ephemeral: true })).rejects.toThrow('ENOSPC')
     expect(holders.map((path) => fs.existsSync(path))).toEqual([false, false])
   })
 
@@ -309,7 +370,7 @@ describe('an ephemeral program at level uid', requires('root', 'tmpfs', 'setpriv
   })
 })
 
-describe('an ephemeral program on a Mac', requires('POSIX'), () => {
+describe('a program on a Mac', requires('POSIX'), () => {
   async function openMac() {
     imitate('darwin')
     return await (await openWorker({ [dangerouslyWriteSecretsToDisk]: true }))()

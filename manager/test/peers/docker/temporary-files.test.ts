@@ -1,4 +1,4 @@
-// `leastwise worker --ephemeral` as root in real Docker, with a reader key and the flags of its page.
+// `leastwise worker` as root in real Docker, with a reader key and the flags of its page.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -12,10 +12,10 @@ const PAGE = readFileSync(join(import.meta.dirname, '../../../../docs/manager/op
 const FLAGS_OF_PAGE = /`(--memory \S+ --tmpfs \S+)`/.exec(PAGE)![1]!
 const WORK = {
   bill: `--sealed db -- /bin/sh -c 'cat "$LEASTWISE_SECRETS_DIR/db" | tee ~/.netrc > /tmp/bill.cnf && exec sleep 600'`,
-  support: `-- /bin/sh -c 'cat /tmp/bill.cnf 2>&1; touch /tmp/left /dev/shm/left; echo "in $PWD"'`,
+  support: `-- /bin/sh -c 'cat /tmp/bill.cnf 2>&1; touch /tmp/left /dev/shm/left; echo "in $HOME"'`,
 }
 
-describePeer('an ephemeral worker in Docker', needs('root', 'unshare', 'ip', 'dockerd', 'docker'), () => {
+describePeer('the temporary files of a worker in Docker', needs('root', 'unshare', 'ip', 'dockerd', 'docker'), () => {
   let shell: PageShell
   const run = async (command: string): Promise<string> =>
     (await runCommand(shell, { line: 0, command, shown: '' })).trim()
@@ -51,7 +51,7 @@ describePeer('an ephemeral worker in Docker', needs('root', 'unshare', 'ip', 'do
       await run(`docker run --detach --init --name ${level} ${flags} --network host --env NODE_DISABLE_COMPILE_CACHE=1 \\
           --volume /usr:/usr:ro --volume "$(realpath "$(command -v node)"):/node:ro" --volume /srv:/srv:ro \\
           --workdir "$PWD" worker /node "$(realpath "$(command -v leastwise)")" worker --data /data --json \\
-          --join 127.0.0.1:4242 --token-file token --reader-key-file trust/pay.reader.key --ephemeral
+          --join 127.0.0.1:4242 --token-file token --reader-key-file trust/pay.reader.key
         docker logs --follow ${level} > ${level}.log 2>&1 & await_line ${level}.log '"event":"assigned"'`)
     }, 120_000)
 
