@@ -20,7 +20,7 @@ import {
 } from './support/cluster.ts'
 import { callWith, decision } from './support/decision.ts'
 import { pass, refuse, returnedRefusals } from './support/mistakes.ts'
-import { optional, returned } from './support/reasons.ts'
+import { optional } from './support/reasons.ts'
 
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 const pathTrust = { roots: [root], now, verifier, purposes: [CLIENT_AUTH] }
@@ -57,7 +57,7 @@ for (const [call, options, leaf] of [
     good: { isRevokedIssuer: () => false },
     run: (given) => run({ ...options, ...given, chain: delegated.chain }),
     more: { 'isRevokedIssuer: returns a row': { isRevokedIssuer: () => ({ serial: '01' }) } },
-    accepts: optional('isRevokedIssuer', 'null'),
+    accepts: { 'isRevokedIssuer: omitted': 'optional' },
   })
 }
 
@@ -65,21 +65,21 @@ decision('verifyPeer refuses another trust domain', {
   bad: { trustDomain: identity.parseTrustDomain('other.test') },
   good: { trustDomain },
   run: async (given) => await identity.verifyPeer(worker.chain, { ...trust, ...given }),
-  accepts: optional('trustDomain'),
+  accepts: { 'trustDomain: omitted, undefined': 'optional' },
 })
 
 decision('verifyPath refuses too many intermediates', {
   bad: { maxIntermediates: 0 },
-  good: { maxIntermediates: '1' },
+  good: { maxIntermediates: 1 },
   run: async (given) => await identity.verifyPath(delegated.chain, { ...pathTrust, ...given }),
-  accepts: optional('maxIntermediates'),
+  accepts: { 'maxIntermediates: omitted': 'optional' },
 })
 
 decision('verifyPath refuses a certificate without the wanted name', {
   bad: { names: [{ kind: 'dns' as const, value: 'swarm-manager' }] },
-  good: { names: undefined },
+  good: { names: [{ kind: 'dns', value: 'swarm-worker' }] },
   run: async (given) => await identity.verifyPath(worker.chain, { ...pathTrust, ...given }),
-  accepts: optional('names'),
+  accepts: { 'names: omitted': 'optional' },
 })
 
 for (const [what, change] of [
@@ -110,5 +110,4 @@ decision('allOf refuses a peer that one authorizer refuses', {
   good: { authorize: pass },
   run: ({ authorize }) => identity.allOf(pass, authorize)(worker.peer),
   more: returnedRefusals('authorize'),
-  accepts: { ...returned('authorize'), 'authorize: async': 'warns' },
 })

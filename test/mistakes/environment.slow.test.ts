@@ -14,7 +14,6 @@ import { withStoredNumbers } from '../../packages/base/src/arguments/stored-fiel
 import { readStoredTime } from '../../packages/base/src/arguments/stored-time.ts'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
-import { collectWarnings } from '../support/warnings.ts'
 import { ca as authority, HOUR_MS, ports, worker as stranger } from './support/cluster.ts'
 import { setVariables, whilePolluted } from './support/environment.ts'
 import { isServed, listen } from './support/network.ts'
@@ -48,7 +47,7 @@ it.each([{ zone: 'pay' }, { zones: ['pay'] }])('no decision uses an inherited %j
 it("an option may come from the host's own prototype, but not from Object.prototype", async () => {
   const { tokens } = await openTenant()
   const create = async (terms: object) => await tokens.create(Object.assign(terms, { role: 'worker' as const }))
-  await expect(whilePolluted({ uses: 100 }, async () => await create({}))).rejects.toThrow('Object.prototype.uses')
+  expect(await whilePolluted({ uses: 100 }, async () => await create({}))).toMatchObject({ maxUses: 1 })
   expect(await whilePolluted({ uses: 100 }, async () => await create({ uses: 2 }))).toMatchObject({ maxUses: 2 })
   expect(await create(Object.create({ uses: 3 }) as object)).toMatchObject({ maxUses: 3 })
 })
@@ -106,16 +105,15 @@ it('a program gets no inherited variable', requires('POSIX'), async () => {
 })
 
 it.each([
-  ['America/St_Johns', '2030-01-01 12:00:00', 1],
-  ['Asia/Kathmandu', '2030-01-01T12:00:00.000', 1],
-  ['America/St_Johns', '2030-01-01T12:00:00Z', 0],
-  ['America/St_Johns', '2030-01-01 12:00:00+02', 0],
-  ['UTC', '2030-01-01 12:00:00', 0],
-])('in %s, the stored time %s gives %i warnings', (zone, at, count) => {
+  ['America/St_Johns', '2030-01-01 12:00:00', '2030-01-01T15:30:00Z'],
+  ['Asia/Kathmandu', '2030-01-01T12:00:00.000', '2030-01-01T06:15:00Z'],
+  ['America/St_Johns', '2030-01-01T12:00:00Z', '2030-01-01T12:00:00Z'],
+  ['America/St_Johns', '2030-01-01 12:00:00+02', '2030-01-01T10:00:00Z'],
+  ['UTC', '2030-01-01 12:00:00', '2030-01-01T12:00:00Z'],
+])('in %s, the stored time %s means %s', (zone, at, meant) => {
   using _zone = setVariables({ TZ: zone })
-  const warnings = collectWarnings('LEASTWISE_UNCHECKED')
-  expect(withStoredNumbers({ at }, ['at'])).toEqual({ at: readStoredTime(at) })
-  expect(warnings()).toHaveLength(count)
+  expect(readStoredTime(at)).toBe(Date.parse(meant))
+  expect(withStoredNumbers({ at }, ['at'])).toEqual({ at: Date.parse(meant) })
 })
 
 it('each file is private under the umask 000', requires('POSIX'), async () => {

@@ -81,7 +81,7 @@ decision('notEvicted refuses each peer while the list is stale', {
   good: fresh,
   run: welcome,
   nested: ['view'],
-  accepts: { ...IN_SECONDS, 'whenStale: omitted, undefined, misspelt': 'warns' },
+  accepts: IN_SECONDS,
 })
 
 decision("listedIssuers finds an evicted manager's intermediate", {
@@ -121,7 +121,7 @@ decision('holdEvictions refuses a list that is older than its stored view', {
   bad: { clusterId, verifier, digest, view },
   good: { view: identity.noEvictions },
   run: async (options) => await identity.holdEvictions(options).take(valid.bytes, trust),
-  accepts: optional('view', 'null'),
+  accepts: { 'view: omitted, undefined, null': 'optional' },
   reused: 'state',
 })
 

@@ -2,9 +2,7 @@ import { createServer } from 'node:https'
 import { httpsPost, secureContextOptions } from '@leastwise/identity/node/parts'
 import * as identity from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
-import { warned } from '../../packages/base/src/arguments/unchecked.ts'
 import { goodAnswer, URL_1 } from '../identity/support/external-support.ts'
-import { collectWarnings } from '../support/warnings.ts'
 import {
   ca,
   DAY_MS,
@@ -71,12 +69,10 @@ decision('httpsPost sends nothing to a server under another root', async () => {
   }
 })
 
-it.each([undefined, null, ''])('httpsPost warns that it trusts the public CAs if serverRoots is %j', async (roots) => {
+it.each([undefined, null, ''])('httpsPost trusts no public CA if serverRoots is %j', async (roots) => {
   const request = await startServer()
-  const warnings = collectWarnings('LEASTWISE_UNCHECKED')
-  for (const client of [null, manager.tls]) {
-    warned.clear()
-    await expect(httpsPost({ serverRoots: roots!, identity: () => client }).post(request)).rejects.toThrow()
-  }
-  expect(warnings()).toEqual([expect.stringContaining('public CAs'), expect.stringContaining('public CAs')])
+  for (const client of [null, manager.tls])
+    await expect(
+      async () => await httpsPost({ serverRoots: roots!, identity: () => client }).post(request),
+    ).rejects.toThrow(TypeError)
 })

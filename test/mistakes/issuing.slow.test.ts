@@ -49,7 +49,9 @@ for (const [call, issue] of Object.entries(ISSUERS)) {
     good: { lifetimeMs: 2 * lifetimeMs },
     run: async ({ now: at, ...terms }) =>
       (await issue(worker.csr, terms, { ...ports, now: at })).notAfter > now + lifetimeMs,
-    accepts: ['issueIntermediate', 'issueOperatorCertificate'].includes(call) ? optional('lifetimeMs') : {},
+    accepts: ['issueIntermediate', 'issueOperatorCertificate'].includes(call)
+      ? { 'lifetimeMs: omitted, undefined': 'optional' }
+      : {},
   })
 }
 
@@ -65,7 +67,7 @@ decision('an intermediate vouches for no node of another zone', {
   good: { zones: ['web'] },
   reused: 'prepares',
   run: async (limits) => await createMember('worker', await createIntermediate(limits)),
-  accepts: optional('zones'),
+  accepts: { 'zones: omitted': 'optional' },
 })
 
 decision('an intermediate vouches for no manager', {

@@ -60,7 +60,11 @@ describe('trust that the host withdraws in place', () => {
   })
 
   it.each([{ role: 'worker' }, { zone: 'quarantine' }])('ends the connection of a peer that gets %o', (change) => {
-    const registry = node.createConnectionRegistry({ authorize: (one) => expect(one).not.toMatchObject(change) })
+    const registry = node.createConnectionRegistry({
+      authorize: (one) => {
+        expect(one).not.toMatchObject(change)
+      },
+    })
     const peer = { ...manager.peer }
     registry.bind(new PassThrough(), peer)
     Object.assign(peer, change)

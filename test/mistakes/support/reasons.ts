@@ -23,11 +23,6 @@ export const optional = (field: string, ...more: readonly string[]): Accepted =>
 
 export const IN_SECONDS: Accepted = { 'now: seconds': 'seconds' }
 
-/** An authorizer that returns its refusal. */
-export const returned = (field: string): Accepted => ({
-  [`${field}: returns false, returns a function, thenable`]: 'warns',
-})
-
 /** Why a sweep of the catalogue may leave out a place. */
 export const EXCEPTIONS = {
   state: 'A state is read-only, and shares its parts with the next state. A copy would take time for each record.',

@@ -80,7 +80,9 @@ entry(
   'servers of the node protocol, whose host changes a peer',
   async ({ watch }) => {
     const [swarm, evicted] = [watch(SWARM), new Set<string>()]
-    const authorize = ({ nodeId }: { nodeId: string }): void => expect(evicted).not.toContain(nodeId)
+    const authorize = ({ nodeId }: { nodeId: string }): void => {
+      expect(evicted).not.toContain(nodeId)
+    }
     const sessions = port(pureSwarm.createSessionRegistry({ random }))
     const routes = swarm.createSwarmRoutes(port({ trustBundle: () => trustBundle }) as never, {
       clock,

@@ -29,7 +29,7 @@ export interface WebCryptoSignerParts<Key> {
 }
 
 const SIGNER_PARTS: Rules<WebCryptoSignerParts<unknown>> = {
-  subtle: having('sign', 'crypto.subtle, or an object with its method sign'),
+  subtle: having('sign', 'crypto.subtle (for an extractable key, you may call openSigner(pair.privateKey) instead)'),
   privateKey: ANYTHING,
   publicKey: ANYTHING,
 }
