@@ -205,28 +205,36 @@ function decide(state: Membership, givenCommand: MembershipCommand): readonly Me
   }
 }
 
-const withNode = (state: Membership, nodeId: string, change: (node: NodeRecord) => NodeRecord): Membership => ({
-  nodes: withEntry(state.nodes, nodeId, change(knownNode(state, nodeId))),
-  evictions: state.evictions,
-})
+function withNode(state: Membership, nodeId: string, change: (node: NodeRecord) => NodeRecord): Membership {
+  // An event may be repeated after the node's eviction. An error would end each later replay.
+  if (nodeOf(state, nodeId) === null && isEvicted(state, nodeId)) return state
+  return { nodes: withEntry(state.nodes, nodeId, change(knownNode(state, nodeId))), evictions: state.evictions }
+}
+
+/** Gives the node a new record, which replaces any record that it has. */
+export function withAdmittedNode(state: Membership, event: MembershipEvent & { type: 'node-admitted' }): Membership {
+  const { nodeId, role, csr, publicKeyHash, availability, at } = event
+  const certificate = {
+    status: 'pending',
+    csr,
+    publicKeyHash,
+    certificate: null,
+    serial: null,
+    notAfter: null,
+    certificates: [],
+    latestNotAfter: null,
+  } as const
+  const node: NodeRecord = { nodeId, role, roleEpoch: 0, availability, admittedAt: at, ...certificate }
+  return { nodes: withEntry(state.nodes, nodeId, { ...node, ...originOf(event) }), evictions: state.evictions }
+}
 
 function evolve(state: Membership, storedEvent: MembershipEvent): Membership {
   const event = readStoredEvent(storedEvent)
   switch (event.type) {
     case 'node-admitted': {
-      const { nodeId, role, csr, publicKeyHash, availability, at } = event
-      const certificate = {
-        status: 'pending',
-        csr,
-        publicKeyHash,
-        certificate: null,
-        serial: null,
-        notAfter: null,
-        certificates: [],
-        latestNotAfter: null,
-      } as const
-      const node: NodeRecord = { nodeId, role, roleEpoch: 0, availability, admittedAt: at, ...certificate }
-      return { nodes: withEntry(state.nodes, nodeId, { ...node, ...originOf(event) }), evictions: state.evictions }
+      // A queue may deliver an event twice. A demoted or evicted node must not start anew.
+      const isKnown = nodeOf(state, event.nodeId) !== null || isEvicted(state, event.nodeId)
+      return isKnown ? state : withAdmittedNode(state, event)
     }
     case 'renewal-requested':
       return withNode(state, event.nodeId, (node) => ({
@@ -241,6 +249,8 @@ function evolve(state: Membership, storedEvent: MembershipEvent): Membership {
     case 'role-changed': {
       const { nodeId, role, roleEpoch } = event
       return withNode(state, nodeId, (node) => {
+        const isRepeatedEvent = roleEpoch <= node.roleEpoch
+        if (isRepeatedEvent) return node
         // A pending CSR will be signed for the new role. A node without a pending CSR is asked to renew.
         const status = node.certificate === null ? node.status : 'rotate'
         return { ...node, role, roleEpoch, status, certificates: [] }

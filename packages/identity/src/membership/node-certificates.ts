@@ -183,6 +183,10 @@ export function withCertificate(
       : node.certificates
     return { ...node, certificates, accepted: onlyAccepted(node, event) }
   }
+  // A queue may deliver an event twice. A replaced certificate must not be accepted again.
+  const isAwaited = node.certificate === null && node.csr === event.csr
+  const isRecorded = node.serial === serial || node.certificates.some((recorded) => recorded.serial === serial)
+  if (isRecorded && !isAwaited) return node
   const issuedCertificate = at === undefined ? { serial, notAfter } : { serial, notAfter, at }
   const newestCertificate = {
     serial,

@@ -1,4 +1,4 @@
-import { BYTES, equalBytes, NUMBER, optional, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
+import { BYTES, equalBytes, numberRule, optional, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
 import { type Certificate, toCertificate, withFields } from '../certificate/certificate.ts'
 import { AUTHORITY_KEY_ID, BASIC_CONSTRAINTS, KEY_USAGE, SUBJECT_KEY_ID } from '../certificate/extensions.ts'
 import { maySign } from '../certificate/issuer-rules.ts'
@@ -37,7 +37,7 @@ const CROSS_SIGN_OPTIONS: Rules<CrossSignOptions> = {
   issuer: CERTIFICATE,
   signer: SIGNER,
   serial: BYTES,
-  now: NUMBER,
+  now: numberRule('a number of milliseconds since 1970', (now) => Number.isFinite(now)),
   lifetimeMs: optional(MILLISECONDS),
   verifier: VERIFIER,
 }

@@ -190,7 +190,7 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
   switch (event.type) {
     case 'ca-founded': {
       const { clusterId, certificate, privateKey, formerRoots = [] } = event
-      const authority = withFirstRoot(state.authority, clusterId, certificate)
+      const authority = withFirstRoot(clusterId, certificate)
       return { ...state, authority, roots: [{ certificate, privateKey }], formerRoots }
     }
     case 'next-key-stored':
@@ -208,9 +208,14 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
       return withCertificate(state, event)
     case 'node-evicted':
       return { ...state, members: withEvictedId(state.members, event.nodeId) }
-    case 'role-changed':
+    case 'role-changed': {
       // The snapshot before this event may have dropped the node as expired.
-      return nodeOf(state.members, event.nodeId) === null ? state : withMembership(state, event, event.at)
+      const node = nodeOf(state.members, event.nodeId)
+      if (node === null) return state
+      // A writer that has dropped the node counts its epochs anew. `membership` would take that event for a repeated one.
+      const roleEpoch = Math.max(event.roleEpoch, node.roleEpoch + 1)
+      return withMembership(state, { ...event, roleEpoch }, event.at)
+    }
     case 'node-restored':
       return { ...withLifetimesOf(state, event.node.certificates), members: membership.evolve(state.members, event) }
     case 'evictions-added':

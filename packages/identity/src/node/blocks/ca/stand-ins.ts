@@ -5,7 +5,7 @@ import type { ClusterId, NodeId, Role } from '../../../certificate/node-identity
 import type { Eviction } from '../../../eviction/eviction.ts'
 import { type EvictionBook, type EvictionEvent, evictionBook } from '../../../eviction/eviction-book.ts'
 import { DEFAULT_LIFETIME_MS } from '../../../issuing/lifetime.ts'
-import { membership } from '../../../membership/membership.ts'
+import { membership, withAdmittedNode } from '../../../membership/membership.ts'
 import { type Membership, nodeOf } from '../../../membership/membership-state.ts'
 import type { NodeRecord } from '../../../membership/node-record.ts'
 import { type AuthorityState, clusterAuthority } from '../../../rotation/authority-state.ts'
@@ -40,7 +40,7 @@ export function withRequest(members: Membership, { nodeId, role, summary, origin
   const isKnown = nodeOf(members, nodeId)?.role === role
   if (isKnown) return membership.evolve(members, { type: 'renewal-received', ...request })
   // `openCa` places no tasks, so it never pauses or drains a node.
-  return membership.evolve(members, { type: 'node-admitted', ...request, role, availability: 'active', ...origin })
+  return withAdmittedNode(members, { type: 'node-admitted', ...request, role, availability: 'active', ...origin })
 }
 
 /** `openCa` keeps an evicted id for ever, so this entry needs no times. The book of evictions has them, and the reason. */
@@ -64,8 +64,8 @@ export const rootWithoutKey = (certificate: string): { readonly certificate: str
  * Founds the authority with its first root. The lifetime and the time are stand-ins: the lifetime of certificates is an
  * option of each start, and nothing reads the time of the founding.
  */
-export const withFirstRoot = (authority: AuthorityState, clusterId: ClusterId, certificate: string): AuthorityState =>
-  clusterAuthority.evolve(authority, {
+export const withFirstRoot = (clusterId: ClusterId, certificate: string): AuthorityState =>
+  clusterAuthority.evolve(clusterAuthority.initial, {
     type: 'authority-founded',
     clusterId,
     ...rootWithoutKey(certificate),
