@@ -3,14 +3,17 @@ import { once } from 'node:events'
 import { realpathSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import { join } from 'node:path'
-import { openCa } from '@leastwise/identity/node'
+import { memoryStore, openCa } from '@leastwise/identity/node'
+import { openJoinTokens } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { warnOfExposedFiles } from '../../packages/secrets/src/node/isolation/exposed-files.ts'
+import { ANONYMOUS, send, V1 } from '../identity/blocks/protocol/support.ts'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
+import { until } from '../support/until.ts'
 import { collectWarnings } from '../support/warnings.ts'
 import { worker as stranger } from './support/cluster.ts'
-import { isServed } from './support/network.ts'
+import { isServed, listen } from './support/network.ts'
 import { openTenant } from './support/tenant.ts'
 
 const openBoth = async () => await Promise.all([openTenant({ zone: 'pay' }), openTenant({ zone: 'pay' })])
@@ -49,14 +52,27 @@ it('an eviction, a rotation and the end of a tenant do not reach the other', asy
   expect(String(await own.secrets.read(own.worker, 'card'))).toBe(own.ca.clusterId)
 })
 
-it("serveHttps warns of the other tenant's tokens, and not of its own during a rotation", async () => {
-  const warnings = collectWarnings('LEASTWISE_UNCHECKED')
+it("serveHttps refuses each join with the other tenant's tokens, and uses none of them", async () => {
   const [own, other] = await openBoth()
+  const joinWith = async (tokens: typeof own.tokens, token: string) => {
+    const port = await listen(own.me.serveHttps({ tokens: { ...tokens } }))
+    return await send(`https://127.0.0.1:${port}${V1}join`, ANONYMOUS, { token, csr: stranger.csr.pem })
+  }
+  expect(await joinWith(other.tokens, other.token)).toEqual([403, '{"code":"CA_DIGEST_MISMATCH"}'])
+  await other.tokens.redeem(other.token)
+
+  const formerRoot = own.ca.trustBundle
   await own.ca.rotateRoot()
-  own.me.serveHttps({ tokens: own.tokens })
-  expect(warnings()).toEqual([])
-  own.me.serveHttps({ tokens: { ...other.tokens } })
-  expect(warnings()).toEqual([expect.stringContaining('tokens of other roots')])
+  const nextRoot = own.ca.nextRoot!
+  const statusWith = async (trustBundle: string): Promise<number> => {
+    await using tokens = await openJoinTokens({ store: memoryStore(), trustBundle })
+    const { token } = await tokens.create({ role: 'worker' })
+    return (await joinWith(tokens, token))[0]
+  }
+  expect([await statusWith(formerRoot), await statusWith(nextRoot.replaceAll('\n', '\r\n'))]).toEqual([200, 200])
+  for (const { nodeId, role } of await own.ca.nodes()) if (role === 'worker') await own.ca.evict(nodeId)
+  await until('the end of the rotation', () => own.ca.nextRoot === null)
+  expect(await statusWith(formerRoot)).toBe(200)
 })
 
 it('a program that can reach the directory of an open block causes a warning', requires('POSIX'), async () => {

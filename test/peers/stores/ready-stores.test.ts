@@ -137,7 +137,8 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
   it('fails while the database is down, and notices a restore until the CA is opened again', async () => {
     const { url, query, dump, restore } = await postgres.createDatabase()
     const store = connect(url)
-    const ca = closedAtEnd(await openCa({ store }))
+    const options = { store, unlockKey: generateUnlockKey() }
+    const ca = closedAtEnd(await openCa(options))
     const grant = newGrant()
     await ca.sign(await newCsr(), grant)
     const backup = await dump('--clean')
@@ -148,7 +149,7 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
 
     await restore(backup)
     await expect(ca.evictions()).rejects.toThrowCode('STORE_ROLLED_BACK')
-    expect(await closedAtEnd(await openCa({ store })).evict(grant.nodeId)).toEqual({ revoked: 1 })
+    expect(await closedAtEnd(await openCa(options)).evict(grant.nodeId)).toEqual({ revoked: 1 })
     await expect(ca.evictions()).rejects.toThrowCode('STORE_ROLLED_BACK')
   })
 })

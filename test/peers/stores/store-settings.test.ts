@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { openCa } from '@leastwise/identity/node'
+import { generateUnlockKey, openCa } from '@leastwise/identity/node'
 import {
   type MongoHandle,
   mongoStore,
@@ -35,12 +35,14 @@ const KEEPS_EVICTION = 'keeps an eviction if the server is killed right after it
 
 type Open = () => ReadyStore | Promise<ReadyStore>
 
+const unlockKey = generateUnlockKey()
+
 async function expectEvictionSurvives(open: Open, crash: () => Promise<void>): Promise<void> {
-  const [csr, grant, ca] = [await newCsr(), newGrant(), await openCa({ store: await open() })]
+  const [csr, grant, ca] = [await newCsr(), newGrant(), await openCa({ store: await open(), unlockKey })]
   await ca.sign(csr, grant)
   await ca.evict(grant.nodeId)
   await Promise.all([crash(), ca.close()])
-  await using again = await openCa({ store: await open(), clusterId: ca.clusterId })
+  await using again = await openCa({ store: await open(), unlockKey, clusterId: ca.clusterId })
   await expect(again.sign(csr, grant)).rejects.toThrowCode('NODE_EVICTED')
 }
 
@@ -207,7 +209,7 @@ describePeer('postgresStore with synchronous_commit off', needs('initdb', 'pgbou
   it('does not take row-level security for a rollback', async () => {
     const { url, query } = await postgres.createDatabase()
     const [pool, grant] = [connect(url), newGrant()]
-    const ca = closedAtEnd(await openCa({ store: postgresStore(pool) }))
+    const ca = closedAtEnd(await openCa({ store: postgresStore(pool), unlockKey }))
     await query('ALTER TABLE block_records ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY')
     await expect(ca.evict(grant.nodeId)).rejects.toThrow('row-level security hides')
     await expectWarning(postgresStore(pool), 'row-level security hides')
@@ -338,11 +340,11 @@ describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', 
   it('keeps an eviction if the writing process is killed right after it', async () => {
     const [path, grant] = [join(tempDir(), 'ca.db'), newGrant()]
     const program = `import { openCa, sqliteStore } from '@leastwise/identity/node'
-      await (await openCa({ store: sqliteStore(process.argv[1]) })).evict(process.argv[2])
+      await (await openCa({ store: sqliteStore(process.argv[1]), unlockKey: process.argv[3] })).evict(process.argv[2])
       process.kill(process.pid, 'SIGKILL')`
-    const flags = ['--input-type=module', '-e', program, path, grant.nodeId]
+    const flags = ['--input-type=module', '-e', program, path, grant.nodeId, unlockKey]
     await expect(promisify(execFile)(process.execPath, flags)).rejects.toMatchObject({ signal: 'SIGKILL' })
-    await using ca = await openCa({ store: sqliteStore(path) })
+    await using ca = await openCa({ store: sqliteStore(path), unlockKey })
     await expect(ca.sign(await newCsr(), grant)).rejects.toThrowCode('NODE_EVICTED')
   })
 

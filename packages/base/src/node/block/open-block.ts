@@ -23,7 +23,7 @@ import { type DirectoryErrorClass, resolveDataDirectory } from '../directory/ado
 import { prepareDataDirectory, translateFileSystemError } from '../directory/data-directory.ts'
 import { holdDirectory, type StateFileStatus } from '../directory/hold-directory.ts'
 import { retryUntilDirectoryFree } from '../directory/wait-for-directory.ts'
-import type { Store } from '../stores/store.ts'
+import { IN_DATABASE, type Store } from '../stores/store.ts'
 import { unsetUnlockKeyError } from '../unlock-key.ts'
 import { emitWarning } from '../warning.ts'
 import { createBlockWrapper } from './aes-box.ts'
@@ -131,6 +131,8 @@ export interface Block {
   readonly emit?: Emit | undefined
   /** The application's store, or null if the block has a directory. */
   readonly store: Store | null
+  /** Whether the store is a ready-made one for a database. Nothing is known of an application's own store. */
+  readonly isInDatabase: boolean
   /** The directory, or `the store`, for messages. */
   readonly place: string
   readonly stateFile: StateFileStatus
@@ -382,6 +384,7 @@ export async function openBlock<Opened>(
       Refusal,
       emit,
       store,
+      isInDatabase: store !== null && Object.hasOwn(store, IN_DATABASE),
       place: directory,
       stateFile: held.stateFile,
       pathOf: (suffix, blockName = name) => join(held.path, `${blockName}.${suffix}`),

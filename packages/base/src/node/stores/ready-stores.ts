@@ -12,7 +12,7 @@ import {
   type SqliteHandle,
 } from './database-handles.ts'
 import { describePollMs, isPollMs } from './poll-interval.ts'
-import { memoryStore } from './store.ts'
+import { IN_DATABASE, memoryStore } from './store.ts'
 import type * as Engines from './store-engines.ts'
 import {
   type ReadyStore,
@@ -48,6 +48,7 @@ function loadOnFirstCall(pollMs: number | undefined, open: (engines: typeof Engi
     },
     trim: async (name, before) => await (await load(name, before)).trim(name, before),
     ...(pollMs === undefined ? {} : { pollMs }),
+    ...{ [IN_DATABASE]: true },
   }
 }
 

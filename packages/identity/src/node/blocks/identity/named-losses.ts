@@ -30,7 +30,7 @@ export function trackNamedLosses(
       const isNeededForList = role === 'manager' && now() > evictions.view.validUntil
       if (refusedIds.has(nodeId) && !isNeededForList)
         throw lostEvictionRefusal(
-          `the server has seen the eviction of ${nodeId}, which its CA lacks; follow the server's warning LEASTWISE_CA_RESTORED`,
+          `this worker's server has seen the eviction of ${nodeId}, which its CA lacks; if the server's identity.evicted is right, repeat ca.evict`,
         )
     },
     take: async (lost, applyList) => {
