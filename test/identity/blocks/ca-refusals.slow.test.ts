@@ -84,14 +84,14 @@ describe('openCa', () => {
 
   it('names the argument if a node id is no string', async () => {
     const ca = await memoryCa()
-    await expect(ca.setRole(wrong(7), 'worker')).rejects.toThrow(/^nodeId/)
-    await expect(ca.node(wrong(7))).rejects.toThrow(/^nodeId/)
-    await expect(ca.evict(wrong(7))).rejects.toThrow(/^nodeId/)
+    await expect(ca.setRole(wrong(7), 'worker')).rejects.toThrow(/^ca.setRole: nodeId/)
+    await expect(ca.node(wrong(7))).rejects.toThrow(/^ca.node: nodeId/)
+    await expect(ca.evict(wrong(7))).rejects.toThrow(/^ca.evict: nodeId/)
   })
 
   it.each(['nodeId', 'role', 'zone'])('names the field of a grant whose %s is no string', async (field) => {
     const ca = await memoryCa()
-    await expect(ca.sign('no request', { ...newGrant(), [field]: 7 })).rejects.toThrow(`grant.${field}`)
+    await expect(ca.sign('no request', { ...newGrant(), [field]: 7 })).rejects.toThrow(`ca.sign: ${field} must be`)
   })
 
   it('tells nothing to the sender of a request whose signature is of another key', async () => {

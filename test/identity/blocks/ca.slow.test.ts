@@ -28,7 +28,7 @@ describe('ca.sign', () => {
   it('refuses a grant with a field that it would ignore, and a peer of another CA', async () => {
     const [ca, other, csr] = [await testCa(), await testCa(), await newCsr()]
     for (const field of ['lifetime', 'ttlMs', 'dnsNames'])
-      await expect(ca.sign(csr, { ...newGrant(), [field]: 10_000 })).rejects.toThrow(`no field "${field}"`)
+      await expect(ca.sign(csr, { ...newGrant(), [field]: 10_000 })).rejects.toThrow(`no option "${field}"`)
     const peer = { ...newGrant(), clusterId: other.clusterId }
     await expect(ca.sign(csr, peer)).rejects.toThrowCode('PEER_WRONG_CLUSTER')
     expect(await other.sign(csr, peer)).toContain('BEGIN CERTIFICATE')

@@ -157,7 +157,7 @@ describe('an expired worker of the blocks', () => {
 describe('ca.renew', () => {
   it('refuses wrong arguments, and a closed CA', async () => {
     const [ca, csr] = [await memoryCa(), await newCsr()]
-    await expect(ca.renew(csr, wrong(newGrant()))).rejects.toThrow('give a function')
+    await expect(ca.renew(csr, wrong(newGrant()))).rejects.toThrow('peerOf must be a function')
     await expect(ca.renew('no request', newGrant)).rejects.toThrowCode('CSR_MALFORMED')
     await expect(ca.renew(csr, noPeer)).rejects.toThrow('PEER_UNKNOWN')
     await expect(openCa({ store: memoryStore(), graceMs: WEEK_MS + 1 })).rejects.toThrow(RangeError)

@@ -165,7 +165,7 @@ describe('an RSA request without the option', () => {
   })
 
   it('is not allowed by a text in place of true', async () => {
-    await expect(testCa({ rsa: wrong('false') })).rejects.toThrow('openCa: rsa is a string; give true or false')
+    await expect(testCa({ rsa: wrong('false') })).rejects.toThrow('openCa: rsa must be true or false, but is a string')
   })
 })
 

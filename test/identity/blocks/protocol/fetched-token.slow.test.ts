@@ -39,7 +39,9 @@ describe('a function as the token of openIdentity', () => {
     const { join } = await openServer()
     const failure = new Error('no access')
     await expect(join({ token: async () => await Promise.reject(failure) })).rejects.toBe(failure)
-    await expect(join({ token: () => wrong({ token: JWT }) })).rejects.toThrow('the result of token is an object')
+    await expect(join({ token: () => wrong({ token: JWT }) })).rejects.toThrow(
+      'the result of token must be a string or bytes, but is an object',
+    )
     await expect(join({ token: () => ' \n' })).rejects.toThrow('the result of token is empty')
   })
 
@@ -73,7 +75,7 @@ describe('a function as the token of openIdentity', () => {
     expect(warnings()).toContainEqual(expect.stringContaining(`${nodeId} had expired, so the machine has joined`))
   })
 
-  it('drops an old root that comes first in trustBundle, and warns of one that comes last', async () => {
+  it('drops an old root that comes first or last in trustBundle', async () => {
     const [{ ca, join, newToken }, warnings] = [await openServer(), watchWarnings()]
     const [old, token] = [ca.trustBundle, async () => await newToken()]
     await ca.rotateRoot()
@@ -82,10 +84,9 @@ describe('a function as the token of openIdentity', () => {
     await worker.updateEvictions(await ca.evictions())
     expect([worker.trustBundle, warnings()]).toEqual([ca.trustBundle, []])
 
-    // Release 0.8 opens an identity only if its roots are stored in the given order.
-    const trustBundle = ca.trustBundle + old
-    expect((await join({ token, trustBundle })).trustBundle).toBe(trustBundle)
-    expect(warnings()).toEqual([expect.stringContaining('if it is an old root, put it first')])
+    const other = await join({ token, trustBundle: ca.trustBundle + old })
+    await other.updateEvictions(await ca.evictions())
+    expect([other.trustBundle, warnings()]).toEqual([ca.trustBundle, []])
   })
 
   it('is called again after a minute without a result, until the signal aborts', async () => {
