@@ -31,6 +31,12 @@ async function finishInit(directory: string): Promise<void> {
 }
 
 describe('a trust directory', () => {
+  it('is not created where the next build deletes it', async () => {
+    const project = tempDir()
+    expect(await failureOf('init', join(project, '.next/trust'))).toContain('DATA_DIRECTORY_MISSING')
+    expect(readdirSync(project)).toEqual([])
+  })
+
   it.each([0, 1, 2])(
     'is finished by a second trust init --zone, after a failure behind %i publications',
     async (count) => {

@@ -12,7 +12,7 @@ import {
 import { join } from 'node:path'
 import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { copyData } from '../../support/copy-data.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -119,13 +119,12 @@ describe.each(Object.entries(BLOCKS))('%s', (_name, prepare) => {
     await expect(block.lock({ unlockKey: generateUnlockKey() })).rejects.toThrowCode('ALREADY_CLOSED')
   })
 
-  it('refuses a mistyped option and an unsafe directory, and warns of an unlock key that is undefined', async () => {
+  it('refuses a mistyped option and an unsafe directory, and an unlock key that is undefined', async () => {
     const [open, directory] = [await prepare(), join(tempDir(), 'new')]
     await expect(open(wrong({ directory, unlockkey: generateUnlockKey() }))).rejects.toThrow('no option "unlockkey"')
+    await expect(open({ directory, unlockKey: wrong(undefined) })).rejects.toThrow('unlockKey is undefined')
     expect(existsSync(directory)).toBe(false)
-    using warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
-    await (await open({ directory, unlockKey: wrong(undefined) })).close()
-    expect(warning).toHaveBeenCalledWith(expect.stringContaining('is not locked'))
+    await (await open({ directory })).close()
     for (const name of readdirSync(directory)) chmodSync(join(directory, name), 0o644)
     await expect(open({ directory })).rejects.toThrowCode('KEY_FILE_UNSAFE')
     chmodSync(directory, 0o777)

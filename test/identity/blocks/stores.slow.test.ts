@@ -57,7 +57,7 @@ describe('a block on a store with faults', () => {
       await other.lock({ unlockKey })
       throw new Error('lost')
     })
-    await expect(tokens.create({ role: 'worker' })).rejects.toThrowCode('STORE_FAILED')
+    await tokens.create({ role: 'worker' })
     expect(tokens.list()).toHaveLength(1)
   })
 

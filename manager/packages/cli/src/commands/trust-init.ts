@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { appendFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describeUnfitPlace, holdDirectory, replaceAtomically, syncDirectory } from '@leastwise/base/node'
+import { holdDirectory, replaceAtomically, syncDirectory } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
 import { parseZone } from '@leastwise/identity/internal'
 import { createAgeKey, createPublisher, openPublisher, type PublisherOptions } from '@leastwise/trust/node'
@@ -91,8 +91,6 @@ async function lockDirectory(directory: string): Promise<{ readonly release: () 
  */
 export async function initTrustDirectory(options: PublisherOptions, zone: string | undefined): Promise<WholePublisher> {
   if (zone !== undefined) parseZone(zone)
-  const problem = describeUnfitPlace(options.directory)
-  if (problem !== null) throw new ClusterError('DATA_DIRECTORY_MISSING', problem)
   await mkdir(options.directory, { recursive: true })
   // A second call would replace the rescue key, to which the first one encrypts the key of the zone.
   const lock = await lockDirectory(options.directory)
