@@ -60,7 +60,6 @@ it.each<[string, unknown, () => unknown]>([
   ['serverRoots', root.pem, () => node.connectExternalCa({ urls: [URL] }, root)],
   ['lifetimeMs', DAY_MS, () => operatorValidity({}, now)],
   ['maxLifetimeMs', Infinity, () => operatorValidity({}, now)],
-  ['lifetimeMs', DAY_MS, createIntermediate],
   ['spiffeId', spiffeId, () => identity.encodeCfsslRequest(worker.csr, grant, { now })],
   ['content', 'shown', async () => await inspectLog({ files: nodeFiles(tempDir()), suite: nodeCipherSuite }).next()],
   ['passphrase', 'known', () => ageWrapper({ identities: ['own'] })],
@@ -71,6 +70,11 @@ it.each<[string, unknown, () => unknown]>([
 
 it.each([{ level: 'directory' }, { share: ['/etc'] }])('a plan of isolation inherits no %j', async (fields) => {
   expect(await whilePolluted(fields, plan)).toEqual(plan())
+})
+
+it('an intermediate inherits no lifetime', async () => {
+  const { certificate } = await whilePolluted({ lifetimeMs: DAY_MS }, createIntermediate)
+  expect(certificate.notAfter).toBe(now + identity.DEFAULT_INTERMEDIATE_LIFETIME_MS)
 })
 
 it('no certificate and no peer gets an inherited SPIFFE ID', async () => {
@@ -131,10 +135,11 @@ it('an inherited proof renews no unknown node of a compromised root', async () =
 })
 
 it('a token without the hash of its roots inherits none', async () => {
-  const options = { ...ports, trustBundle: root.pem, csr: worker.csr }
+  const options = { ...ports, trustBundle: root.pem }
   const { token, events } = mintJoinToken(tokenRegistry.initial, { role: 'worker' }, options)
   const { bundleHash, ...event } = events.find((one) => one.type === 'token-minted')!
-  const redeem = () => redeemJoinToken(tokenRegistry.evolve(tokenRegistry.initial, event), token, options)
+  const redeem = () =>
+    redeemJoinToken(tokenRegistry.evolve(tokenRegistry.initial, event), token, { ...options, csr: worker.csr })
   await expect(whilePolluted({ bundleHash }, redeem)).rejects.toMatchObject({ code: 'TOKEN_REVOKED' })
 })
 
