@@ -28,7 +28,8 @@ export async function openServiceFiles(
   const changed = createNotifier()
   const certificate = (): string => {
     const { cert, key } = identity.tls()
-    return cert + key
+    // The key hides its text from `+`, and begins with a blank line.
+    return cert + key.toString().trimStart()
   }
   /** Returns whether the file has changed. */
   const refresh = async ([id, { audience }]: readonly [string, IdentityFile]): Promise<boolean> => {
