@@ -237,10 +237,11 @@ export const CLUSTER_ERROR_CODES = [
   // put a value into the state that is not plain data, such as `NaN` or an instance of a class. Remedy: Commit an event
   // that removes the value. Or raise `version`, and let `migrate` and `evolve` return plain data.
   'STATE_NOT_KEPT',
-  // Your application's states in a manager, or the state of a journal, would take more than 256 MiB. Cause: No event
-  // removes data from a state. Or a state holds a value that is not plain data, such as an instance of a class, so the
-  // log keeps all its events. Remedy: If the message names such a value, raise `version`, and let `migrate` and `evolve`
-  // return plain data. Otherwise commit events that remove data, because only those are accepted.
+  // Your application's states in a manager, or the state of a journal, would take more than 256 MiB, or more heap than
+  // the process has. Cause: No event removes data from a state. Or a state holds a value that is not plain data, such as
+  // an instance of a class, so the log keeps all its events. Remedy: If the message names such a value, raise `version`,
+  // and let `migrate` and `evolve` return plain data. If it names the heap, give Node a larger one. Otherwise commit
+  // events that remove data, because only those are accepted.
   'STATE_TOO_LARGE',
   // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was
   // downgraded. Remedy: Update this program, or use a manager that runs the new version.

@@ -12,7 +12,7 @@ import {
   MAX_CHECK_BUDGET_BYTES,
   MutationGuard,
 } from '../../../../packages/raftlog/src/node/app-state/mutation-guard.ts'
-import { parseTagged } from '../../../../packages/raftlog/src/node/app-state/plain-data.ts'
+import { parseTagged } from '../../../../packages/raftlog/src/node/app-state/tagged-json.ts'
 
 describe('plain data', () => {
   it('keeps an object whose key looks like a type tag', () =>
