@@ -1,8 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { generateUnlockKey, memoryStore, openJournal } from '@leastwise/raftlog/node'
+import { RaftLogError } from '@leastwise/raftlog/parts'
 import pino from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { collectWarnings } from '../../../support/warnings.ts'
@@ -52,6 +53,18 @@ describe.each([
     expect(reopened.state?.host).toBe('example.com')
   })
 
+  it('is not created with an unlockKey that is undefined, but then opens if it exists', async () => {
+    const options = { ...createPlace(), ...merging }
+    const withUnsetKey = { ...options, unlockKey: undefined as never }
+    await expect(openJournal(withUnsetKey)).rejects.toThrow(/^openJournal: unlockKey is undefined/)
+    expect('directory' in options && existsSync(options.directory)).toBe(false)
+    const journal = await openJournal(options)
+    await journal.append({ open: true })
+    await journal.close()
+    await using reopened = await openJournal(withUnsetKey)
+    expect(reopened.state).toEqual({ open: true })
+  })
+
   it('shows its state to no logger', async () => {
     await using journal = await openJournal({ ...createPlace(), ...merging, unlockKey })
     await journal.append({ card: 'card-number' })
@@ -97,3 +110,37 @@ describe.each([
     await expect(journal.lock({ unlockKey, erase: true } as never)).rejects.toThrow('no option "erase"')
   })
 })
+
+it.each([
+  ['events', false],
+  ['a snapshot and events', true],
+])(
+  'a copy of a closed journal with %s opens whole or is refused, whichever file lacks its end',
+  async (_, hasSnapshot) => {
+    collectWarnings()
+    const options = { directory: newDirectory(), unlockKey, initial: 0, evolve: (count: number) => count + 1 }
+    const journal = await openJournal(options)
+    await journal.append('first')
+    if (hasSnapshot) await journal.lock({ unlockKey })
+    for (const event of ['second', 'third']) await journal.append(event.repeat(30))
+    await journal.close()
+
+    const results = new Set<unknown>()
+    for (const name of readdirSync(join(options.directory, 'log'))) {
+      const { size } = statSync(join(options.directory, 'log', name))
+      for (const missingBytes of [1, 60, 150, 300, 450, size]) {
+        const directory = newDirectory()
+        cpSync(options.directory, directory, { recursive: true })
+        truncateSync(join(directory, 'log', name), Math.max(0, size - missingBytes))
+        const copy = await openJournal({ ...options, directory }).catch((error: unknown) => {
+          expect(error).toBeInstanceOf(RaftLogError)
+          return null
+        })
+        results.add(copy?.state ?? 'refused')
+        await copy?.close()
+      }
+    }
+    results.delete(3)
+    expect([...results]).toEqual(['refused'])
+  },
+)
