@@ -15,7 +15,8 @@ const [FEW, MANY] = [1000, 16_000]
 /** The peer is a JWT, which neither counts its uses nor pins a root. */
 export const tokens: Area = async function* (effort) {
   const [root, csr] = [await selfSignedRoot(createNodeKey(), systemPorts), await createCsr(createNodeKey())]
-  const options = { ...systemPorts, trustBundle: root.pem, csr }
+  const options = { ...systemPorts, trustBundle: root.pem }
+  const joining = { ...options, csr }
   const mint = (before: Registry): { readonly registry: Registry; readonly token: string } => {
     const { token, events } = mintJoinToken(before, { role: 'worker' }, options)
     return { registry: events.reduce(tokenRegistry.evolve, before), token }
@@ -25,7 +26,7 @@ export const tokens: Area = async function* (effort) {
     for (let left = count; left > 0; left -= 1) filled = mint(filled).registry
     return () => {
       const { registry, token } = mint(filled)
-      return redeemJoinToken(registry, token, options).events.reduce(tokenRegistry.evolve, registry)
+      return redeemJoinToken(registry, token, joining).events.reduce(tokenRegistry.evolve, registry)
     }
   }
   const [key, known] = [await generateSecret('HS256'), new Set<string>()]

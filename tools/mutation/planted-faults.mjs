@@ -19,7 +19,7 @@ export const PLANTED_FAULTS = {
     edits: [
       [
         'identity',
-        "let view = readField(options, 'view') ?? noEvictions",
+        'let view = checked.view ?? noEvictions',
         '$&; if (PLANTED) view = { ...view, set: noEvictions.set }',
       ],
     ],

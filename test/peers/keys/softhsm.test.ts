@@ -167,7 +167,7 @@ describePeer('a token of SoftHSM 2', reason, () => {
           ),
       ),
     )
-    const issued = { ...options, roots: [root], now: Date.now(), clusterId: testClusterId(1), verifier: systemVerifier }
+    const issued = { roots: [root], now: Date.now(), clusterId: testClusterId(1), verifier: systemVerifier }
     for (const [index, leaf] of leaves.entries())
       expect((await verifyPeer([leaf], issued)).nodeId).toBe(testNodeId(index))
   })
