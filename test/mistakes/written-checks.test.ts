@@ -42,6 +42,10 @@ describe('an authorizer in allOf', () => {
     },
   )
 
+  it('must be a function', () => {
+    expect(() => callWith(identity.allOf, () => true, undefined)).toThrow('each authorizer must be a function')
+  })
+
   it('does not end the process with a promise that rejects', () => {
     expect(authorize(Promise.reject(new Error('refused')))).toThrow('promise')
   })
