@@ -75,10 +75,12 @@ decision('verifyPath refuses too many intermediates', {
   accepts: { 'maxIntermediates: omitted': 'optional' },
 })
 
+const withoutZone = await identity.issueCertificate(ca, worker.csr, { ...worker.grant, zone: undefined }, ports)
+
 decision('verifyPath refuses a certificate without the wanted name', {
   bad: { names: [{ kind: 'dns' as const, value: 'swarm-manager' }] },
   good: { names: [{ kind: 'dns', value: 'swarm-worker' }] },
-  run: async (given) => await identity.verifyPath(worker.chain, { ...pathTrust, ...given }),
+  run: async (given) => await identity.verifyPath([withoutZone], { ...pathTrust, ...given }),
   accepts: { 'names: omitted': 'optional' },
 })
 

@@ -73,6 +73,15 @@ describe('the membership', () => {
     expectNoChangeBy(promotion)
   })
 
+  it('demotes a node also if a store has lost the epoch of that event', () => {
+    const { nodeId, admission, recording, run } = admitWorker()
+    const promotion = run({ type: 'set-role', nodeId, role: 'manager', now })
+    const demotion = { type: 'role-changed', nodeId, role: 'worker', roleEpoch: null as never, at: now } as const
+    const { initial, evolve } = identity.membership
+    const state = [...admission, ...recording, ...promotion, demotion].reduce(evolve, initial)
+    expect(identity.nodeOf(state, nodeId)?.role).toBe('worker')
+  })
+
   it('does not accept a replaced certificate again', () => {
     const { nodeId, run, certify, recording, expectNoChangeBy } = admitWorker()
     run({ type: 'renew', nodeId, csr: 'b', publicKeyHash: 'b' })

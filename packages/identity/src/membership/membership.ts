@@ -249,7 +249,8 @@ function evolve(state: Membership, storedEvent: MembershipEvent): Membership {
     case 'role-changed': {
       const { nodeId, role, roleEpoch } = event
       return withNode(state, nodeId, (node) => {
-        const isRepeatedEvent = roleEpoch <= node.roleEpoch
+        // An event whose epoch a store has lost still counts.
+        const isRepeatedEvent = roleEpoch > 0 && roleEpoch <= node.roleEpoch
         if (isRepeatedEvent) return node
         // A pending CSR will be signed for the new role. A node without a pending CSR is asked to renew.
         const status = node.certificate === null ? node.status : 'rotate'
