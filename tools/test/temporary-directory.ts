@@ -1,14 +1,13 @@
 // The temporary directory of the tests. Each configuration of Vitest passes it to them.
-import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
+import { chmodSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 
 const COVERED = /^\/(?:tmp|var\/tmp|dev\/shm)(?:\/|$)/
 
 /** Under root, each program of a task has its own `/tmp`. So a test could not exchange files with it there. */
 function moveOutOfTmp(): void {
-  // An image of a container may lack this directory.
-  mkdirSync('/srv', { recursive: true })
-  const directory = mkdtempSync('/srv/test-')
+  // The machines of the tests mount their own `/srv`, `/run` and `/mnt`.
+  const directory = mkdtempSync('/var/test-')
   chmodSync(directory, 0o1777)
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
   process.env.TMPDIR = directory
