@@ -11,8 +11,7 @@ const CREATE: ClusterCommand = {
   now: 1,
 }
 
-/** Returns a committer whose first append has failed for this cause, with an unknown outcome. */
-async function afterFailure(cause: string) {
+function createCommitter() {
   let index = 0n
   const append = vi.fn(async (_entries: readonly Uint8Array[], { at }: { readonly at: bigint }) => ({
     last: (index = at),
@@ -24,6 +23,12 @@ async function afterFailure(cause: string) {
     { state: () => emptyCluster, index: () => index, broken: () => null, ...waits },
     { beginWrite: undefined, signal: new AbortController().signal },
   )
+  return { commit, fence, append }
+}
+
+/** Returns a committer whose first append has failed for this cause, with an unknown outcome. */
+async function afterFailure(cause: string) {
+  const { commit, fence, append } = createCommitter()
   append.mockRejectedValueOnce(new EtcdLogError('APPEND_UNKNOWN', 'the store did not say', { cause: new Error(cause) }))
   await expect(commit(() => [CREATE])).rejects.toThrowCode('APPEND_UNKNOWN')
   return { commit, fence, append: append.mockClear() }
@@ -34,6 +39,21 @@ describe('a command without events on a shared log', () => {
     const { commit, append } = await afterFailure('Query read timeout')
     await commit(() => [])
     await commit(() => [])
+    const written = append.mock.calls.map(([[entry], { at }]) => [at, applyEntry(emptyCluster, entry!).events])
+    expect(written).toEqual([[1n, []]])
+  })
+
+  it.each<ClusterCommand>([
+    {
+      part: 'grants',
+      command: { type: 'secret-revoked', secretId: 'a'.repeat(25), newest: 1, to: { zone: 'pay' } },
+      now: 1,
+    },
+    { part: 'identityGrants', command: { type: 'revoke', service: 'shop', zone: 'pay', now: 1 } },
+  ])('takes the next index if it revokes one of the $part, which another manager may have sent', async (revocation) => {
+    const { commit, append } = createCommitter()
+    await commit(() => [])
+    await commit(() => [revocation])
     const written = append.mock.calls.map(([[entry], { at }]) => [at, applyEntry(emptyCluster, entry!).events])
     expect(written).toEqual([[1n, []]])
   })

@@ -32,6 +32,8 @@ interface DecidedCommit {
   readonly waiting: Waiting
   readonly events: readonly ClusterEvent[]
   readonly entry: Uint8Array
+  /** Whether the entry must be appended. That may be so even without events. */
+  readonly needsEntry: boolean
   /** The state after the events of this commit. */
   readonly state: ClusterState
 }
@@ -40,6 +42,14 @@ const isConflict = (error: unknown): boolean => error instanceof EtcdLogError &&
 
 const mayLandLate = (error: unknown): boolean =>
   error instanceof EtcdLogError && error.code === 'APPEND_UNKNOWN' && !isRefusedWrite(error)
+
+/**
+ * A revocation may find no grant, because that grant has timed out at another manager. The revocation's empty entry then
+ * takes the index at which the grant could still arrive.
+ */
+const revokesGrant = (input: ClusterCommand): boolean =>
+  (input.part === 'grants' && input.command.type === 'secret-revoked') ||
+  (input.part === 'identityGrants' && input.command.type === 'revoke')
 
 /**
  * Rejects the commands of a failed batch. If the store was silent, the commands that wait fail too. Otherwise they would
@@ -73,7 +83,8 @@ function decideAll(
   const refused: { waiting: Waiting; error: unknown }[] = []
   for (const [at, waiting] of batch.entries()) {
     try {
-      const events = decideCluster(state, waiting.plan(state))
+      const commands = waiting.plan(state)
+      const events = decideCluster(state, commands)
       const entry = encodeLogEntry(events, MAX_SHARED_APPEND_BYTES)
       bytes += entry.length
       if (bytes > MAX_SHARED_APPEND_BYTES) {
@@ -81,7 +92,8 @@ function decideAll(
         break
       }
       state = events.reduce(evolveCluster, state)
-      decided.push({ waiting, events, entry, state })
+      const needsEntry = events.length > 0 || commands.some(revokesGrant)
+      decided.push({ waiting, events, entry, needsEntry, state })
     } catch (error) {
       refused.push({ waiting, error })
     }
@@ -111,7 +123,7 @@ export function createSharedLogCommitter(
       if (turn !== undefined) await turn.beforeAttempt(signal)
       const decidedOn = reader.index()
       const { decided, refused } = decideAll(reader.state(), batch, queue)
-      const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
+      const entries = decided.filter(({ needsEntry }) => needsEntry).map(({ entry }) => entry)
       // An empty entry takes that index. Otherwise a grant could land after a revocation that has found nothing to do.
       if (entries.length === 0 && doubtfulIndex > decidedOn) entries.push(encodeLogEntry([], MAX_SHARED_APPEND_BYTES))
       if (entries.length === 0) {
