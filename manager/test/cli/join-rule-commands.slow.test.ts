@@ -86,7 +86,7 @@ it('a worker joins with a JWT file that its tasks cannot read, and keeps its nod
 it('a worker that cannot keep its JWT file or its user from programs knows that at its start', () => {
   const file = projectJwt('a.b.c')
   const codeAt = (...levels: IsolationLevel[]) =>
-    findProgramObstacle({ ...NO_ISOLATION_CAPABILITIES, root: true, levels }, file)?.code
+    findProgramObstacle({ capabilities: { ...NO_ISOLATION_CAPABILITIES, root: true, levels }, jwtFile: file })?.code
   expect([codeAt('namespace', 'uid'), codeAt('uid'), codeAt('directory')]).toEqual([
     undefined,
     'JOIN_JWT_UNUSABLE',

@@ -10,6 +10,7 @@ import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
 import { directorySource } from '@leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
 import { findProxy } from '../../../packages/base/src/node/http/proxy-variables.ts'
+import { NO_ISOLATION_CAPABILITIES } from '../../../packages/secrets/src/node/isolation/isolation-capabilities.ts'
 import { locateRequest, readRequest } from '../../../packages/secrets/src/node/worker/program-request.ts'
 import { blocks } from '../../../test/docs/blocks.ts'
 import { machineOptions, memoryCa } from '../../../test/identity/blocks/support.ts'
@@ -87,7 +88,8 @@ describe('chmod', () => {
   it('hides a path from a task, and leaves it to its group', async () => {
     const { sh, at } = openShell()
     await sh('chmod 755 .; mkdir data')
-    const locate = () => locateRequest(readRequest('true', [], { cwd: at('.'), hide: [at('data')] }), 'uid')
+    const capabilities = { ...NO_ISOLATION_CAPABILITIES, root: true, levels: ['uid'] } as const
+    const locate = () => locateRequest(readRequest('true', [], { cwd: at('.'), hide: [at('data')] }), capabilities)
     await sh(`${await remedyOf(locate, /chmod \S+/)} data`)
     expect(locate).not.toThrow()
     expect(statSync(at('data')).mode & 0o777).toBe(0o750)

@@ -200,8 +200,9 @@ describe('sealed secrets of tasks', () => {
   })
 
   it('a node with a reader key starts no program without isolation', () => {
-    expect(findProgramObstacle(NO_ISOLATION_CAPABILITIES, undefined, true)?.code).toBe('ISOLATION_UNAVAILABLE')
-    expect(findProgramObstacle(NO_ISOLATION_CAPABILITIES, undefined)).toBeNull()
+    const safety = { capabilities: NO_ISOLATION_CAPABILITIES, allowNoIsolation: true }
+    expect(findProgramObstacle({ ...safety, hasReaderKey: true })?.code).toBe('ISOLATION_UNAVAILABLE')
+    expect(findProgramObstacle(safety)).toBeNull()
   })
 })
 
