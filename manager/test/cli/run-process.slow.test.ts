@@ -86,12 +86,12 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
   ])('ends when run is killed before it has learned the pid, %s', async (_, place) => {
     const firstLine = join(memoryDir(), 'a')
     const given = `${firstLine}\nb`
-    const directory = `${given}/..data`
+    const directory = `${given}/..data/.`
     const older = await startOrphan(directory)
     const { commandOf } = await openRunCluster()
     const [node = '', ...args] = commandOf(['--secrets', given, '--secret', 'db', ...sh(`trap '' HUP; ${WITH_ORPHAN}`)])
     const { printed } = startCommand(place([node, '--import', HANG_AFTER_SPAWN, ...args]))
-    const [shell = '', sleeper = '', own = ''] = await printed(/ready (\d+) (\d+) .+data (\d+)\s/s)
+    const [shell = '', sleeper = '', own = ''] = await printed(/ready (\d+) (\d+) .+data\/\. (\d+)\s/s)
     const pids = [shell, sleeper, ...(await printed(/orphan (\d+)\s/))]
     killAtEnd([own, ...pids])
     const ofOtherDirectory = await startOrphan(firstLine)
