@@ -15,7 +15,6 @@ import { CLUSTER_ID, NEW_NODE_ID, NODE_ID, SIGNER, SPIFFE_ID, TRUST_DOMAIN, ZONE
 export type Check = (name: string, value: unknown) => void
 
 /** Unlike `checkArgument`, it says what is wrong with a text. `plainLength` is a length that the rule accepts. */
-/* @__NO_SIDE_EFFECTS__ */
 const textCheck =
   ({ expected, test }: Rule, plainLength?: number): Check =>
   (name, value) => {
@@ -26,12 +25,12 @@ const textCheck =
   }
 
 export const checkRole: Check = checkNodeRole
-export const checkNodeId: Check = textCheck(NODE_ID, 25)
-export const checkNewNodeId: Check = textCheck(NEW_NODE_ID, 25)
-export const checkClusterId: Check = textCheck(CLUSTER_ID, 25)
-export const checkZone: Check = textCheck(ZONE)
-export const checkSpiffeId: Check = textCheck(SPIFFE_ID)
-export const checkTrustDomain: Check = textCheck(TRUST_DOMAIN)
+export const checkNodeId: Check = /* @__PURE__ */ textCheck(NODE_ID, 25)
+export const checkNewNodeId: Check = /* @__PURE__ */ textCheck(NEW_NODE_ID, 25)
+export const checkClusterId: Check = /* @__PURE__ */ textCheck(CLUSTER_ID, 25)
+export const checkZone: Check = /* @__PURE__ */ textCheck(ZONE)
+export const checkSpiffeId: Check = /* @__PURE__ */ textCheck(SPIFFE_ID)
+export const checkTrustDomain: Check = /* @__PURE__ */ textCheck(TRUST_DOMAIN)
 
 export const checkSigner = (signer: unknown): void => checkShape('signer', signer, 'sign', SIGNER.expected)
 
