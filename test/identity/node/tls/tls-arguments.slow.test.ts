@@ -110,7 +110,8 @@ describe.each([
     )
   })
 
-  it('refuses checks in the place of the name', () => {
+  it('refuses checks in the place of the name, and null in the place of the checks', () => {
+    expect(() => optionsFor(undefined, null as never)).toThrow(TypeError)
     expect(() => optionsFor({ authorize: pass } as never)).toThrow(/servername must be a string/)
   })
 })

@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net'
 import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
-import { copySettings, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
+import { checkNotPolluted, copySettings, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { onDrainNotice } from './drain-session.ts'
 import type { Dialer, HotTls } from './hot-tls-types.ts'
 import { type GrpcCredentials, onGrpcSession, replaceGrpcHandshake, watchGrpcCall } from './private-fields.ts'
@@ -73,6 +73,7 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
   grpc: GrpcModule<Channel>,
   options: HotGrpcOptions,
 ): Channel {
+  checkNotPolluted('servername')
   const { target, servername = 'swarm-manager', channel = {} } = copySettings(options)
   const open = (): InnerChannel<Channel> => {
     const replaceIfCurrent = (): void => {

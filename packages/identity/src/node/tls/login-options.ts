@@ -23,7 +23,7 @@ function fieldsOf(options: object): PropertyDescriptorMap {
   // Node does not check the server of a resumed session. This field overrides the session that an agent has cached.
   // `maxCachedSessions` is not added, because some drivers refuse that name.
   const fields = { session: fieldWith(undefined), ...Object.getOwnPropertyDescriptors(options) }
-  const check = checkOfRequest(options)
+  const check = Object.hasOwn(options, 'checkServerIdentity') ? checkOfRequest(options) : undefined
   // Node would accept the server if that check returns `false`.
   return check === undefined ? fields : { ...fields, checkServerIdentity: fieldWith(allChecks(check)) }
 }

@@ -8,7 +8,7 @@ import {
   connect,
   type OutgoingHttpHeaders,
 } from 'node:http2'
-import { copySettings, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
+import { checkNotPolluted, copySettings, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
 import { readableAfterClose, resetsApart } from '@leastwise/base/node'
 import { onDrainNotice } from '../../tls/drain-session.ts'
 import type { HotTls } from '../../tls/hot-tls-types.ts'
@@ -120,6 +120,7 @@ function countRequests(session: ClientHttp2Session, authority: string, giveUp: (
  */
 export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2Options = {}): HotHttp2 {
   const url = new URL(authority)
+  checkNotPolluted('servername')
   const { servername, session: settings } = copySettings(readOptions('hotHttp2', options, HTTP2_RULES))
   let current: CountedSession | null = null
 
