@@ -149,7 +149,7 @@ describe('gRPC with an identity', () => {
     const withAdmit = [grpc, new grpc.Server(), { admit: () => false }]
     expect(() => void Reflect.apply(worker.serveGrpc, null, withAdmit)).toThrow('has no option "admit"')
     expect(() => worker.grpcChannel(wrong({}), { target })).toThrow('identity.grpcChannel: give the module')
-    expect(() => worker.grpcChannel(grpc, wrong({}))).toThrow('target is undefined')
+    expect(() => worker.grpcChannel(grpc, wrong({}))).toThrow('target must be a string, but is undefined')
     expect(() => worker.grpcChannel(grpc, wrong({ target, area: 'web' }))).toThrow('has no option "area"')
     expect(() => worker.grpcChannel(grpc, wrong({ target, nodeId: undefined }))).toThrow(TypeError)
     expect(() => worker.grpcChannel(grpc, wrong({ target, role: undefined }))).toThrow(TypeError)

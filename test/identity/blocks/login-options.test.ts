@@ -29,7 +29,7 @@ describe('identity.tls', () => {
     await me.renewNow()
     expect([await logIn(options), first]).toEqual([new X509Certificate(me.certificate).serialNumber, first])
     expect(through).not.toHaveBeenCalled()
-    expect(() => me.tls(wrong(ca.trustBundle))).toThrow('identity.tls: options is a string; give an object')
+    expect(() => me.tls(wrong(ca.trustBundle))).toThrow('identity.tls: options must be an object, but is a string')
     await me.close()
     expect([options.cert, options.key]).toEqual(['', ''])
     expect(() => me.tls()).toThrowCode('ALREADY_CLOSED')
@@ -44,9 +44,9 @@ describe('identity.tls', () => {
     changed.cert = 'another'
     await me.renewNow()
     expect(options.cert).not.toBe(first)
-    expect({ ...clone }).toStrictEqual({ servername: 'db', cert: options.cert, key: options.key })
+    expect({ ...clone }).toStrictEqual({ servername: 'db', session: undefined, cert: options.cert, key: options.key })
     expect({ ...changed }.cert).toBe('another')
-    expect(structuredClone(options)).toStrictEqual({ ...options })
+    expect(structuredClone(options)).toStrictEqual({ ...options, key: new Uint8Array(options.key as Buffer) })
   })
 
   it('refuses a man in the middle with another CA or another name, and trusts no node by default', async () => {
@@ -55,6 +55,6 @@ describe('identity.tls', () => {
     const [real, impostor] = [await startDatabase(ca.trustBundle), await startDatabase(ca.trustBundle)]
     expect(await impostor.logIn(me.tls(real.trust))).toMatch(/UNABLE_TO|SELF_SIGNED/)
     expect(await real.logIn(me.tls({ ...real.trust, servername: 'db.example' }))).toBe('ERR_TLS_CERT_ALTNAME_INVALID')
-    expect(Object.keys(me.tls())).toEqual(['cert', 'key'])
+    expect(Object.keys(me.tls())).toEqual(['session', 'cert', 'key'])
   })
 })

@@ -107,7 +107,7 @@ entry(
     const cache = identity.createDecisionCache<boolean>({ max: 1, ttlMs: 1000, clock: systemClock })
     const registry = identity.createConnectionRegistry({
       caches: [cache],
-      authorize: ({ nodeId }) => expect(cache.recall(nodeId, 1, () => evicted.has(nodeId))).toBe(false),
+      authorize: ({ nodeId }) => !cache.recall(nodeId, 1, () => evicted.has(nodeId)),
     })
     const peer = port({ ...worker.peer })
     registry.bind(new PassThrough(), peer)
