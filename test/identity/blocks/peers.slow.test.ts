@@ -21,7 +21,7 @@ const AS_WORKER = { role: 'worker' } as const
 const tellsPeer = async (identity: Identity): Promise<string> =>
   await serve(
     identity,
-    (incoming) => identity.peerOf(incoming, incoming.url === '/admin' ? 'manager' : undefined).nodeId,
+    (incoming) => (incoming.url === '/admin' ? identity.peerOf(incoming, 'manager') : identity.peerOf(incoming)).nodeId,
   )
 
 async function managerAndWorker() {

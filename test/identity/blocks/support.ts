@@ -56,12 +56,12 @@ export async function listen(server: Server): Promise<string> {
   return `https://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-/** Serves with an identity. The answer is the result of `answer`, or the code of its error. */
+/** Serves each client with an identity. The answer is the result of `answer`, or the code of its error. */
 export async function serve(
   identity: Identity,
   answer: (incoming: IncomingMessage, response: ServerResponse) => string | Promise<string>,
 ): Promise<string> {
-  const server = createServer(identity.serverOptions(), (incoming, response) => {
+  const server = createServer(identity.serverOptions({ anonymous: true }), (incoming, response) => {
     Promise.resolve()
       .then(async () => await answer(incoming, response))
       .then(
