@@ -121,8 +121,8 @@ export const RAFT_LOG_ERROR_CODES = [
   // The data directory or a file in it belongs to another user. Cause: One start was with `sudo`, and another was not.
   // Remedy: Run as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
-  // The directory does not exist and cannot be created. Cause: A volume is not mounted, or the directory was deleted.
-  // Remedy: Create or restore the directory.
+  // The directory does not exist and is not created. Cause: A volume is not mounted, the directory was deleted, a build
+  // would replace it, or no shell has expanded its path. Remedy: Correct the path, or create or restore the directory.
   'DATA_DIRECTORY_MISSING',
   // Every user can write to the directory, and it is not empty. Remedy: Check its files and run `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',

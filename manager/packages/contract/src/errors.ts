@@ -44,9 +44,9 @@ export const CLUSTER_ERROR_CODES = [
   // The data directory or a file in it belongs to another user. Cause: One start was with `sudo`, and another was not.
   // Remedy: Run as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
-  // The data directory has a broken symbolic link in its path, or its parent does not exist and the command is
-  // `leastwise-orchestrator`. Cause: A typing error, or a volume is not mounted. Remedy: Create the missing directory
-  // first.
+  // The data directory is not created. Cause: Its path has a broken symbolic link, no shell has expanded the path, or a
+  // build would replace the directory. With the command `leastwise-orchestrator`, a missing parent is a cause too.
+  // Remedy: Correct the path, mount the volume, or create the missing directory first.
   'DATA_DIRECTORY_MISSING',
   // All users can write to a data directory that is not empty. With `multiProcess`, write access for its group is also
   // refused. With `leastwise-orchestrator`, any access for other users is refused. Remedy: Check its files and run

@@ -79,6 +79,16 @@ describe('a running block with a pair of keys', () => {
     )
   })
 
+  it('reports the change in a journal too', async () => {
+    const [shared, onEvent] = [{ store: memoryStore(), initial: 0, evolve: () => 1 }, vi.fn()]
+    await using journal = await openJournal({ ...shared, unlockKey: [FORMER, NEXT], onEvent })
+    await (await openJournal({ ...shared, unlockKey: [NEXT, FORMER] })).close()
+    await journal.sync()
+    expect(onEvent).toHaveBeenCalledExactlyOnceWith(
+      expect.objectContaining({ operation: 'autolock/rotate', targets: [{ kind: 'block', name: 'journal' }] }),
+    )
+  })
+
   it('refuses the former key after its own lock', async () => {
     const { store } = spiedStore()
     const server = await openTable({ store, unlockKey: [NEXT, FORMER] })
