@@ -11,7 +11,7 @@ import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { mountSmallDisk } from '../../../support/small-disk.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { catchWarnings, openTable } from '../block-state/support.ts'
+import { openTable } from '../block-state/support.ts'
 
 const RECORD = Uint8Array.of(0, 255)
 const failsAsFull = async (store: Store): Promise<unknown> =>
