@@ -160,6 +160,32 @@ describe('the repetition of a request that was refused because of its time', () 
     expect(verdicts.length).toBeLessThanOrEqual(10)
   })
 
+  it.each([-20_000, -4 * MINUTE_MS, 30 * MINUTE_MS])(
+    "is accepted once, although the verifier's clock moves by %i ms before it arrives",
+    async (stepMs) => {
+      const fleet = await openAgentFleet()
+      const agent = await fleet.open('agent')
+      const { origin, verdicts } = await serve(async (request) => {
+        if (verdicts.length === 1) replica.clock.step(stepMs)
+        return await verdictOf(replica, request)
+      })
+      const replica = createReplica(fleet, origin, -MINUTE_MS)
+      expect(await post(agent, origin)).toBe(agent.id)
+      expect(verdicts.filter((verdict) => verdict === agent.id)).toHaveLength(1)
+    },
+  )
+
+  it('ends after four times, if the clock of the verifier keeps going back', async () => {
+    const fleet = await openAgentFleet()
+    const { origin, verdicts } = await serve(async (request) => {
+      replica.clock.step(-20_000)
+      return await verdictOf(replica, request)
+    })
+    const replica = createReplica(fleet, origin, 0)
+    expect(await post(await fleet.open('agent'), origin)).toBe('PROOF_EXPIRED')
+    expect(verdicts).toHaveLength(5)
+  })
+
   it('a proxy that forges a refusal gets no second acceptance, however long it waits', async () => {
     const fleet = await openAgentFleet()
     for (const waitMs of [0, 2 * MINUTE_MS, 40 * MINUTE_MS]) {

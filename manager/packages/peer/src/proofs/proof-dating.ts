@@ -61,8 +61,15 @@ export interface SentProof extends ProofDate {
   readonly isUpload: boolean
   /** The instant of the first proof, if the request only reads. Otherwise it is null. */
   readonly readSince: number | null
-  /** The verifiers that have refused the request so far. An empty text stands for one that does not tell its time. */
-  readonly refusedBy: string[]
+  /** The refusals of the request so far. */
+  readonly refusals: Refusal[]
+}
+
+export interface Refusal {
+  /** An empty text stands for a verifier that does not tell its time. */
+  readonly verifier: string
+  /** The verifier's time minus the signer's monotonic time. It changes if the verifier's clock is set. */
+  readonly offsetMs: number
 }
 
 /** A reading of a server's clock. */
@@ -76,8 +83,11 @@ interface ServerClock extends HeldTicket {
 /** Two monotonic clocks differ by less than this fraction. A proof is dated earlier by it, and so is never ahead. */
 const MAX_DRIFT = 0.0002
 const MAX_BLIND_READING_AGE_MS = 300_000
-/** A request is repeated once for each verifier, because a balancer may give the repetition to another replica. */
-// Limit: replicas for which `http.fetch` repeats one request. Beyond it: the response is returned.
+/**
+ * A request is repeated once for each clock. A balancer may give the repetition to another replica, and a verifier's
+ * clock may be set again before the repetition arrives.
+ */
+// Limit: repetitions of one request by `http.fetch`. Beyond it: the response is returned.
 const MAX_REPEATS = 4
 const MAX_REMEMBERED_ORIGINS = 1000
 /** With these statuses an application says that it has not acted on a request. */
@@ -93,6 +103,9 @@ const readHeader = (response: { readonly headers?: Partial<Headers> } | undefine
 /** Whether a verifier whose time was `serverTime` at the signing has refused a proof. */
 const isOutOfTime = ({ now, isUpload }: SentProof, serverTime: number): boolean =>
   now - serverTime > MAX_CLOCK_AHEAD_MS || serverTime - now > (isUpload ? MAX_UPLOAD_AGE_MS : PROOF_LIFETIME_MS)
+
+const isSameClock = (refusal: Refusal, other: Refusal): boolean =>
+  refusal.verifier === other.verifier && Math.abs(refusal.offsetMs - other.offsetMs) <= MAX_CLOCK_AHEAD_MS
 
 export function createProofDating(clock: SignerClock): ProofDating {
   /** For each origin, the clocks of the servers behind it. The newest reading comes first. */
@@ -143,9 +156,14 @@ export function createProofDating(clock: SignerClock): ProofDating {
     },
     redate: async (origin, sent, response) => {
       const told = parseToldTime(readHeader(response, TIME_HEADER))
-      const verifier = issuerOfTicket(told?.ticket ?? '')
-      if (told === null && sent.refusedBy.length > 0) return null
-      if (sent.refusedBy.includes(verifier) || sent.refusedBy.push(verifier) > MAX_REPEATS) return null
+      if (told === null && sent.refusals.length > 0) return null
+      const refusal = {
+        verifier: issuerOfTicket(told?.ticket ?? ''),
+        offsetMs: (told?.saidAt ?? 0) - readMonotonic(clock),
+      }
+      if (sent.refusals.some((earlier) => isSameClock(earlier, refusal))) return null
+      sent.refusals.push(refusal)
+      if (sent.refusals.length > MAX_REPEATS) return null
       if (told !== null) return dateAt(chooseInstant(sent, response), servers.get(origin) ?? [])
       // The server does not tell its time. Its header `Date` is only a hint, because a proxy may have written it. The
       // manager's time decides.

@@ -7,7 +7,7 @@ import {
   toRedirectedRequest,
   unlessAborted,
 } from './outgoing-request.ts'
-import { createProofDating, type ProofDate, type SentProof, type SignerClock } from './proof-dating.ts'
+import { createProofDating, type ProofDate, type Refusal, type SentProof, type SignerClock } from './proof-dating.ts'
 import { createProofSigner, EMPTY_CONTENT_DIGEST, hashContent, PROOF_HEADER, type SignProof } from './proof-format.ts'
 import type { NodeHttp } from './proof-types.ts'
 import { HTTP_METHOD_PATTERN, parseRequestUrl } from './proof-url.ts'
@@ -80,8 +80,8 @@ export function createSigningHttpClient(options: SigningHttpClientOptions): Pick
     let response = await sendWithProof(request, prove(date))
     // Each further proof has the id of the first, so no verifier accepts two of them. With the instant of the first, that
     // also holds over a restart.
-    for (const refusedBy: string[] = []; dating.learn(origin, response); ) {
-      const sent: SentProof = { ...date, isUpload: digest !== EMPTY_CONTENT_DIGEST, readSince, refusedBy }
+    for (const refusals: Refusal[] = []; dating.learn(origin, response); ) {
+      const sent: SentProof = { ...date, isUpload: digest !== EMPTY_CONTENT_DIGEST, readSince, refusals }
       const again = await unlessAborted(dating.redate(origin, sent, response), signal)
       // With a `Request` of `fetch`, the verifier cannot replace the status 401, which a caller may take for a removal.
       if (again === null)
