@@ -16,8 +16,8 @@ function update(element, freshElement) {
 }
 
 async function refresh() {
-  const response = await fetch(location.href, { signal: AbortSignal.timeout(10_000) })
-  if (response.redirected) return location.reload() // The session has ended.
+  const response = await fetch(`/${location.search}`, { signal: AbortSignal.timeout(10_000) })
+  if (response.redirected) return location.assign(response.url) // The session has ended.
   if (!response.ok) throw new Error(`the server has answered with ${response.status}`)
   const freshPage = new DOMParser().parseFromString(await response.text(), 'text/html')
   for (const element of document.querySelectorAll('[data-live]')) {
@@ -25,6 +25,11 @@ async function refresh() {
     if (!element.isEqualNode(freshElement)) update(element, freshElement)
   }
 }
+
+// The Back button can bring a page back from memory. Its notice is outdated, and its forms have used ids.
+addEventListener('pageshow', ({ persisted }) => {
+  if (persisted) location.replace(`/${location.search}`)
+})
 
 const staleWarning = document.getElementById('stale')
 while (true) {

@@ -1,36 +1,72 @@
 // What an administrator can do.
-import type { FastifyInstance } from 'fastify'
+import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { Fleet } from './blocks.ts'
 import { addCustomer, changeSecret } from './customers.ts'
+import type { FormPath, RefusedForm } from './form-sections.ts'
 import { fieldOf, sendPage } from './forms.ts'
 import { installCommand } from './install-command.ts'
 import { addMachine, removeMachine, requireMachine } from './machines.ts'
+import { redirectWithNotice, takeNotice } from './notices.ts'
 import { readOverview } from './overview.ts'
 import { overviewPage } from './overview-page.ts'
 import { installPage, removalPage, rotationPage } from './pages.ts'
+import { Refusal } from './refusal.ts'
+import { createFormId } from './sent-forms.ts'
+
+/** This is also the default limit of nginx. It leaves room for the longest secret in the encoding of a form. */
+const MAX_FORM_BYTES = 1024 * 1024
+
+interface Form extends Pick<RefusedForm, 'customer' | 'name' | 'secret'> {
+  readonly formId: string
+}
+
+const readForm = (body: unknown): Form => ({
+  name: fieldOf(body, 'name'),
+  customer: fieldOf(body, 'customer'),
+  secret: fieldOf(body, 'secret'),
+  // A script sends no id. Each of its requests then counts as a new one.
+  formId: fieldOf(body, 'formId') || createFormId(),
+})
 
 export function addAdminRoutes(app: FastifyInstance, fleet: Fleet, origin: string): void {
-  app.get('/', async ({ query }, reply) => {
-    const view = { search: fieldOf(query, 'search'), page: fieldOf(query, 'page'), done: fieldOf(query, 'done') }
-    return await sendPage(reply, overviewPage(await readOverview(fleet), view))
+  app.get('/', async (request, reply) => {
+    const { query } = request
+    const overview = await readOverview(fleet)
+    const view = { search: fieldOf(query, 'search'), page: fieldOf(query, 'page'), notice: takeNotice(request, reply) }
+    return await sendPage(reply, overviewPage(overview, view))
   })
 
-  app.post('/customers', async ({ body }, reply) => {
-    await addCustomer(fleet, fieldOf(body, 'customer'), fieldOf(body, 'secret'))
-    return await reply.redirect('/?done=customer', 303)
+  function addForm(path: FormPath, answer: (form: Form, reply: FastifyReply) => Promise<unknown>): void {
+    app.post(path, { bodyLimit: MAX_FORM_BYTES }, async ({ body }, reply) => {
+      const form = readForm(body)
+      try {
+        return await answer(form, reply)
+      } catch (error) {
+        if (!(error instanceof Refusal)) throw error
+        const refused = { ...form, path, reason: error.message }
+        const page = overviewPage(await readOverview(fleet), { search: '', page: '', refused })
+        return await sendPage(reply.code(error.statusCode), page)
+      }
+    })
+  }
+
+  addForm('/customers', async ({ customer, secret, formId }, reply) => {
+    await addCustomer(fleet, customer, secret, formId)
+    return await redirectWithNotice(reply, 'customer')
   })
 
-  app.post('/secret', async ({ body }, reply) => {
-    await changeSecret(fleet, fieldOf(body, 'customer'), fieldOf(body, 'secret'))
-    return await reply.redirect('/?done=secret', 303)
+  addForm('/secret', async ({ customer, secret }, reply) => {
+    await changeSecret(fleet, customer, secret)
+    return await redirectWithNotice(reply, 'secret')
   })
 
-  // This answer is no redirect, because the token must not be in a URL, and cannot be read again.
-  app.post('/machines', async ({ body }, reply) => {
-    const name = fieldOf(body, 'name').trim()
-    const customer = fieldOf(body, 'customer')
-    const joinToken = await addMachine(fleet, name, customer)
-    return await sendPage(reply, installPage(name, installCommand(origin, customer, joinToken)))
+  // This answer is no redirect, because the token must not be in a URL.
+  addForm('/machines', async ({ name: givenName, customer, formId }, reply) => {
+    const name = givenName.trim()
+    const { token, expiresAt } = await addMachine(fleet, name, customer, formId)
+    const command = installCommand(origin, customer, token)
+    const isRotating = fleet.ca.nextRoot !== null
+    return await sendPage(reply, installPage({ name, command, expiresAt, isRotating }))
   })
 
   app.get('/machines/:tokenId/remove', async ({ params }, reply) => {
@@ -40,7 +76,7 @@ export function addAdminRoutes(app: FastifyInstance, fleet: Fleet, origin: strin
 
   app.post('/machines/:tokenId/remove', async ({ params }, reply) => {
     await removeMachine(fleet, fieldOf(params, 'tokenId'))
-    return await reply.redirect('/?done=removal', 303)
+    return await redirectWithNotice(reply, 'removal')
   })
 
   app.get('/rotation', async (_request, reply) => await sendPage(reply, rotationPage()))

@@ -11,7 +11,9 @@ import { requireLogin } from './login.ts'
 import { errorPage } from './pages.ts'
 import type { Settings } from './settings.ts'
 
+/** The forms behind the login may be larger. */
 const MAX_FORM_BYTES = 64 * 1024
+const TOO_LARGE = 'The form is too large. A secret has at most 100,000 bytes.'
 /** An agent has up to three connections. Keep this number below the limit of open files. */
 const MAX_CONNECTIONS = 10_000
 
@@ -47,6 +49,7 @@ export async function createApp(fleet: Fleet, settings: Settings): Promise<Fasti
   app.setNotFoundHandler((_request, reply) => sendPage(reply.code(404), errorPage('There is no such page.')))
   app.setErrorHandler<FastifyError>(({ statusCode = 500, message, code, stack }, _request, reply) => {
     if (statusCode === 401) return reply.redirect('/login', 303)
+    if (statusCode === 413) return sendPage(reply.code(413), errorPage(TOO_LARGE))
     if (statusCode < 500) return sendPage(reply.code(statusCode), errorPage(message))
     fleet.log.error({ code, stack }, message)
     return sendPage(reply.code(500), errorPage('The server has failed. Its log says why.'))

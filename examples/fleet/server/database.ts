@@ -1,4 +1,4 @@
-// The application's own tables. They hold no key, no token and no secret's value.
+// The application's own tables. They hold no key, no readable token and no secret's value.
 import pg from 'pg'
 import type { Logger } from 'pino'
 
@@ -39,5 +39,6 @@ export async function createTables(database: Database): Promise<void> {
       );
       CREATE TABLE IF NOT EXISTS replicas (node_id text PRIMARY KEY, beats bigint NOT NULL);
       CREATE TABLE IF NOT EXISTS sessions (digest text PRIMARY KEY, expires_at timestamptz NOT NULL);
+      CREATE TABLE IF NOT EXISTS sent_forms (digest bytea PRIMARY KEY, result bytea NOT NULL, sent_at timestamptz NOT NULL);
     END $$`)
 }

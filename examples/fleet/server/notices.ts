@@ -1,0 +1,23 @@
+// The message after a change. It travels in a cookie that the next page deletes. In the URL, it would come back with
+// each reload and with the browser's Back button, and claim a change that has not happened.
+import type { FastifyReply, FastifyRequest } from 'fastify'
+
+const COOKIE_OPTIONS = { path: '/', httpOnly: true, sameSite: 'lax', maxAge: 60 } as const
+
+const NOTICES = {
+  customer: 'The customer is added. You can now add its machines.',
+  secret: 'The secret is changed. Each machine gets it as soon as it is online.',
+  removal: 'The machine is removed. If it has had its customer’s secret, change that secret now.',
+}
+
+export const redirectWithNotice = (reply: FastifyReply, notice: keyof typeof NOTICES): FastifyReply =>
+  reply.setCookie('notice', notice, COOKIE_OPTIONS).redirect('/', 303)
+
+export function takeNotice({ cookies, headers }: FastifyRequest, reply: FastifyReply): string | undefined {
+  // The script of an open page also loads the page, and shows no notice.
+  const isRefresh = headers['sec-fetch-dest'] === 'empty'
+  const { notice } = cookies
+  if (isRefresh || notice === undefined) return undefined
+  reply.clearCookie('notice', COOKIE_OPTIONS)
+  return new Map(Object.entries(NOTICES)).get(notice)
+}
