@@ -220,6 +220,7 @@ export interface ConsoleManager {
       readonly id?: readonly string[]
       readonly node?: string
       readonly secret?: string
+      readonly state?: readonly 'running'[]
     }) => Answer<readonly Task[]>
     readonly inspect?: (id: string) => Answer<Task>
   }

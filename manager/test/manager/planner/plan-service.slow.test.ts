@@ -78,7 +78,8 @@ describe('planService', () => {
   it('a copy on a node that is marked as lost is replaced only if another node can run the replacement', () => {
     const copies = [copy(1, 'a')]
     expect(plan(1, { copies, nodes: [node('a', { state: 'away' }), node('b')] }).said).toBe('')
-    expect(plan(1, { copies, nodes: [node('a', { state: 'lost' })] }).said).toBe('')
+    expect(plan(1, { copies, nodes: [node('a', { state: 'away' })] })).toMatchObject({ said: '', lacksNode: false })
+    expect(plan(1, { copies, nodes: [node('a', { state: 'lost' })] })).toMatchObject({ said: '', lacksNode: true })
     expect(plan(1, { copies, nodes: [node('a', { state: 'lost' }), node('b')] }).said).toBe('abandon 1a')
   })
 

@@ -8,6 +8,7 @@ import axe from 'axe-core'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
+import { requires } from '../../../../test/support/probes.ts'
 import { until } from '../../../../test/support/until.ts'
 import { Sandbox } from '../../cluster/support/cluster-processes.ts'
 
@@ -49,6 +50,7 @@ async function fillCluster(manager: Manager, sandbox: Sandbox): Promise<Node> {
   await manager.services.apply({ name: 'broken', handler: 'fail', spec: 'service-error' })
   await manager.services.apply({ name: 'image', image: 'registry.invalid/app:1', nodeLabels: labels('wanted-label') })
   await manager.services.apply({ name: 'program', zone: 'none', command: [markup('program')] })
+  await manager.services.apply({ name: 'shell', zone: 'none', command: ['PGPASSWORD=hunter2 psql -h db'] })
   await manager.tasks.ended((await manager.tasks.create({ handler: 'fail', spec: 'task-error' })).id)
   const keys = JSON.stringify({
     keys: [generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ format: 'jwk' })],
@@ -117,7 +119,8 @@ describePeer('the console in Chromium', needs('chromium'), () => {
       'secrets?q=db': ['key', 'secret-label'],
       'secrets?page=2': [],
       'secrets/db': ['host', 'key', 'secret-label'],
-      services: ['program', 'service-error'],
+      services: ['service-error'],
+      'services/shell': [],
       'services/broken': ['host', 'service-error'],
       'services/image': ['wanted-label'],
       tasks: ['host', 'task-error'],
@@ -135,7 +138,7 @@ describePeer('the console in Chromium', needs('chromium'), () => {
         fields.filter((field) => !text.includes(markup(field))),
         route,
       ).toEqual([])
-      expect(text).not.toMatch(/correct horse|battery staple|SWMTKN/)
+      expect(text).not.toMatch(/correct horse|battery staple|SWMTKN|hunter2/)
       expect(await page.locator('#injected, img, script, link, [style]').count(), route).toBe(0)
       await page.evaluate(axe.source)
       for (const [viewport, colorScheme] of [
@@ -193,6 +196,51 @@ describePeer('the console in Chromium', needs('chromium'), () => {
     await enter('secrets/db')
     expect(await page.getByRole('heading', { level: 1 }).textContent()).toBe('db')
   })
+
+  it('stays with the older records of the audit trail, on the next page and in a search', async () => {
+    await Promise.all(Array.from({ length: 2100 }, (_, at) => manager!.settings.update({ taskHistory: 2000 + at })))
+    await page.goto(`${base}audit`)
+    await page.getByRole('link', { name: 'Older records' }).click()
+    await page.getByText('Records 1 to').waitFor()
+    await page.getByRole('link', { name: 'Next' }).click()
+    await page.getByText('Page 2 of').waitFor()
+    expect(await page.locator('main').textContent()).toContain('Records 1 to')
+    await page.getByRole('searchbox').fill('operator/issue')
+    await page.getByRole('button', { name: 'Search' }).click()
+    await page.waitForURL((url) => url.searchParams.has('q'))
+    expect(await page.locator('tbody tr').count()).toBe(1)
+  })
+
+  it(
+    'names the service of a killed worker, and does not count its task as running',
+    requires('namespaces'),
+    async () => {
+      const runningTile = page.getByRole('link', { name: 'Running tasks' }).locator('b')
+      const readRunning = async (): Promise<number> => {
+        await page.goto(base)
+        return Number(await runningTile.textContent())
+      }
+      await manager!.services.remove('broken')
+      await expect.poll(readRunning).toBe(1)
+      const { token } = await manager!.tokens.create({ role: 'worker', zone: 'alone' })
+      const flags = [
+        '--data',
+        sandbox.path('alone'),
+        '--join',
+        manager!.address,
+        '--token-file',
+        sandbox.tokenFile(token),
+      ]
+      const worker = sandbox.start(['worker', ...flags])
+      await manager!.services.apply({ name: 'lonely', zone: 'alone', command: ['sleep', '600'], lostAfterMs: 1000 })
+      await expect.poll(readRunning, { timeout: 60_000 }).toBe(2)
+      await worker.kill('SIGKILL')
+      await expect.poll(readRunning, { timeout: 60_000 }).toBe(1)
+      await until('the condition', () => manager!.services.inspect('lonely').state === 'waiting')
+      await page.goto(base)
+      expect(await page.locator('main').textContent()).toContain('The service lonely does not run as it should.')
+    },
+  )
 
   it('can be reloaded after a link on another site has opened it', async () => {
     const url = String((await sandbox.start(['console', '--data', sandbox.path('manager')]).wait('link'))['url'])

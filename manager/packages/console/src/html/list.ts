@@ -11,7 +11,7 @@ const MAX_SEARCH_CHARS = 200
 /** A shorter word would match random ids. */
 const MIN_ID_PREFIX_CHARS = 4
 /** The parameters that a search and a change of the page keep. */
-const KEPT_PARAMETERS = ['after', 'sort', 'state', 'zone']
+const KEPT_PARAMETERS = ['before', 'sort', 'state', 'zone']
 
 export interface ListDefinition<Item> {
   /** What the items are, in the plural. */

@@ -6,7 +6,7 @@ import type { ConsoleManager, Node, Status } from '../ports.ts'
 import type { View, ViewContext } from '../view.ts'
 import { renderExpiryChart } from './expiry-chart.ts'
 import { listProblems, renderProblems } from './problems.ts'
-import { hasFailed } from './tasks.ts'
+import { hasFailed, stateOf } from './tasks.ts'
 import { isLive } from './tokens.ts'
 import { groupByZone, zoneLink } from './zones.ts'
 
@@ -38,19 +38,20 @@ function renderZones(context: ViewContext, nodes: readonly Node[]): Markup {
 }
 
 async function readLists(manager: ConsoleManager) {
-  const [nodes, secrets, services, tokens, rules] = await Promise.all([
+  const [nodes, secrets, services, tokens, rules, runningTasks] = await Promise.all([
     manager.nodes.list(),
     manager.secrets.list(),
     manager.services.list(),
     manager.tokens.list(),
     manager.joinRules.list(),
+    manager.tasks.list({ state: ['running'] }),
   ])
-  return { nodes, secrets, services, tokens, rules }
+  return { nodes, secrets, services, tokens, rules, runningTasks }
 }
 
 function renderFleet(
   context: ViewContext,
-  { nodes, secrets, services, tokens, rules }: Awaited<ReturnType<typeof readLists>>,
+  { nodes, secrets, services, tokens, rules, runningTasks }: Awaited<ReturnType<typeof readLists>>,
   { tasks = [] }: NonNullable<Status['cluster']>,
 ): Content {
   const tile = (section: string, label: string, count: number, text: string): Markup =>
@@ -76,7 +77,7 @@ function renderFleet(
       tile(
         'tasks',
         'Running tasks',
-        sum(tasks.filter(({ state }) => state === 'running')),
+        runningTasks.filter((task) => stateOf(task) === 'running').length,
         `${formatNumber(sum(tasks.filter(hasFailed)))} failed`,
       ),
       tile('tokens', 'Valid tokens', tokens.filter(isLive).length, formatCount(rules.length, 'join rule')),

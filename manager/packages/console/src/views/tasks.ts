@@ -1,3 +1,4 @@
+import { hideCredentials } from '@leastwise/base'
 import { formatCount } from '../html/format.ts'
 import { renderList } from '../html/list.ts'
 import { type Content, html, type Markup } from '../html/markup.ts'
@@ -27,11 +28,27 @@ const EXIT_CODE_MEANINGS: ReadonlyMap<number | null, string> = new Map([
 
 export const hasFailed = ({ state }: Pick<Task, 'state'>): boolean => FAILED_STATES.includes(state)
 
-export const stateOf = ({ state }: Task): string => (WAITING_STATES.includes(state) ? 'waiting' : state)
+export function stateOf({ state, nodeState }: Task): string {
+  if (WAITING_STATES.includes(state)) return 'waiting'
+  // Nobody knows whether the task of an absent node still runs.
+  return state === 'running' && nodeState !== undefined ? 'unknown' : state
+}
+
+/** The beginning of a word that can only be a path. Any other character may begin an argument, a value or a login. */
+const PATH_START = /^(?!-)[\p{L}\p{M}\p{N}_.+@~/-]*/u
+
+/** A user may give a whole shell command as the program, such as `PGPASSWORD=x psql`. */
+function formatProgram(word: string): string {
+  const [path = ''] = PATH_START.exec(word) ?? []
+  return hideCredentials(path === word ? path : `${path}...`)
+}
 
 /** Names what runs. Arguments and the input of a function are left out, because they can hold credentials. */
-export const formatWork = ({ image, handler, command: [program] }: Work): string =>
-  image ?? program ?? (handler === undefined ? 'unnamed function' : `${handler}()`)
+export function formatWork({ image, handler, command: [program] }: Work): string {
+  if (image !== undefined) return image
+  if (program !== undefined) return formatProgram(program)
+  return handler === undefined ? 'unnamed function' : `${handler}()`
+}
 
 /** Says why a task has failed or waits. The message of any other task is left out, because it is the task's result. */
 export function formatReason(task: Task): string | null {

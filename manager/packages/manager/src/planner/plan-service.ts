@@ -194,5 +194,8 @@ export function planService(desired: DesiredService, { now, update, nodes, ...ac
   const steps = [...starts.steps, ...drains.steps, ...updates.steps]
   const isSettled =
     update === 'none' && all.length === desired.replicas && all.every((copy) => isUpdatedAndStableCopy(copy, situation))
-  return { steps, wakeAt, lacksNode: starts.lacksNode || drains.lacksNode || updates.lacksNode, isSettled }
+  // A copy stays on a lost node only while no other node can take it.
+  const isStranded = copies.some((copy) => hasActiveTask(copy) && situation.nodeOf(copy)?.state === 'lost')
+  const lacksNode = isStranded || starts.lacksNode || drains.lacksNode || updates.lacksNode
+  return { steps, wakeAt, lacksNode, isSettled }
 }
