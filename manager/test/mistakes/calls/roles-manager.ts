@@ -16,7 +16,6 @@ import * as network from '../../../../test/mistakes/support/network.ts'
 import { port } from '../../../../test/mistakes/support/values.ts'
 import { raw } from '../../../../test/mistakes/support/watch.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { collectWarnings } from '../../../../test/support/warnings.ts'
 
 const CLUSTER = { ...cluster, ...operator, ...roots, etcdLog }
 const listen = '127.0.0.1:0'

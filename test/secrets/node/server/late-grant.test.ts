@@ -13,7 +13,7 @@ async function timeOutGrant() {
     return await database.append(name, index, record)
   }
   const ca = { clusterId: 'c', node: async () => ({}), evictions: async () => '' }
-  const options = { store: { read: database.read, trim: database.trim, append }, unlockKey: generateUnlockKey(), ca }
+  const options = { store: { ...database, append }, unlockKey: generateUnlockKey(), ca }
   const [first, second] = [closedAtEnd(await openSecrets(options)), closedAtEnd(await openSecrets(options))]
   await first.put('card', '4242')
   faults.isSlow = true

@@ -1,7 +1,7 @@
 // Lets only one `receiveSecrets` run for each identity. Two would both get each grant, and run each task twice.
 
-import { IDENTITY_LINK } from '@leastwise/base/node'
 import { SecretsError } from '../../errors.ts'
+import { keyOfIdentity } from './read-identity-link.ts'
 import type { ReceiveOptions } from './receive-options.ts'
 
 /** The last call for each identity, until that call ends. */
@@ -14,8 +14,7 @@ const receivers = /* @__PURE__ */ new WeakMap<object, Pick<ReceiveOptions, 'sign
  * @throws SecretsError `ALREADY_RUNNING`
  */
 export function reserveIdentity(options: ReceiveOptions): Disposable {
-  // A wrapper such as `Object.create(identity)` is the same node, and has the same link.
-  const key = (Reflect.get(options.identity, IDENTITY_LINK) as object | undefined) ?? options.identity
+  const key = keyOfIdentity(options.identity)
   const earlierReceiver = receivers.get(key)
   if (earlierReceiver !== undefined && earlierReceiver.signal?.aborted !== true)
     throw new SecretsError(
