@@ -20,7 +20,6 @@ import {
 } from './support/cluster.ts'
 import { callWith, decision } from './support/decision.ts'
 import { pass, refuse, returnedRefusals } from './support/mistakes.ts'
-import { optional } from './support/reasons.ts'
 
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 const pathTrust = { roots: [root], now, verifier, purposes: [CLIENT_AUTH] }

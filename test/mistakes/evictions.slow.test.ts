@@ -20,7 +20,7 @@ import {
   worker,
 } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
-import { IN_SECONDS, optional } from './support/reasons.ts'
+import { IN_SECONDS } from './support/reasons.ts'
 
 const { peer } = worker
 const { nodeId } = peer

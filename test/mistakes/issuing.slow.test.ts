@@ -18,7 +18,6 @@ import {
   worker,
 } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
-import { optional } from './support/reasons.ts'
 
 type Issue = (csr: identity.Csr, terms: { lifetimeMs: number }, options: typeof ports) => Promise<identity.Certificate>
 
