@@ -80,7 +80,7 @@ decision('verifyPath refuses a certificate without the wanted name', {
   bad: { names: [{ kind: 'dns' as const, value: 'swarm-manager' }] },
   good: { names: [{ kind: 'dns', value: 'swarm-worker' }] },
   run: async (given) => await identity.verifyPath([withoutZone], { ...pathTrust, ...given }),
-  accepts: { 'names: omitted': 'optional' },
+  accepts: { 'names: omitted, empty': 'optional' },
 })
 
 for (const [what, change] of [
