@@ -84,6 +84,41 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
   })
 })
 
+describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
+  it('serves two managers', async () => {
+    const path = join(tempDir(), 'state.db')
+    await expectServesManagers((options) => sqliteStore(path, options))
+  })
+})
+
+describePeer('mysqlStore', needs('mariadbd'), () => {
+  it('serves two managers', async () => {
+    const mariadb = await startMariadb()
+    onTestFinished(mariadb.close)
+    const pool = createPool(await mariadb.createDatabase())
+    onTestFinished(async () => await pool.end())
+    await expectServesManagers((options) => mysqlStore(pool, options))
+  })
+})
+
+interface MongoClient {
+  readonly db: (name: string, options: object) => MongoHandle
+  readonly close: () => Promise<void>
+}
+
+describePeer('mongoStore', needs('mongod'), () => {
+  const { load } = useProject(['mongodb@6.22.0'])
+
+  it('serves two managers, also with the option promoteBuffers', async () => {
+    const server = await startServer('mongod')
+    onTestFinished(server.close)
+    const client = new (load('mongodb') as { MongoClient: new (url: string) => MongoClient }).MongoClient(server.url)
+    onTestFinished(async () => await client.close())
+    const db = client.db('test', { promoteBuffers: true })
+    await expectServesManagers((options) => mongoStore(db, options))
+  })
+})
+
 type Ioredis = RedisHandle & { readonly keys: (pattern: string) => Promise<string[]>; readonly disconnect: () => void }
 
 describePeer('redisStore', needs('redis-server'), () => {
