@@ -20,7 +20,7 @@ import { decodeUnlockKey } from '../../text/unlock-key-text.ts'
 import { withCallerStack } from '../caller-stack.ts'
 import { systemClock } from '../clock.ts'
 import { type DirectoryErrorClass, resolveDataDirectory } from '../directory/adopt-directory.ts'
-import { prepareDataDirectory, translateFileSystemError } from '../directory/data-directory.ts'
+import { prepareDataDirectory } from '../directory/data-directory.ts'
 import { holdDirectory, type StateFileStatus } from '../directory/hold-directory.ts'
 import { retryUntilDirectoryFree } from '../directory/wait-for-directory.ts'
 import { IN_DATABASE, type Store } from '../stores/store.ts'
@@ -28,6 +28,7 @@ import { unsetUnlockKeyError } from '../unlock-key.ts'
 import { emitWarning } from '../warning.ts'
 import { createBlockWrapper } from './aes-box.ts'
 import { type BlockEvent, type Emit, keyChangeEvent } from './block-events.ts'
+import { createLifetime, type Lifetime } from './block-lifetime.ts'
 import { createEmit } from './emit-events.ts'
 
 /** The options that `openCa`, `openJoinTokens` and `openIdentity` share. */
@@ -217,20 +218,6 @@ async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, 
   return { ...held, directory, removeIfNew }
 }
 
-function trackWork(): Pick<Block, 'holdOpen' | 'settled'> {
-  const running = new Set<Promise<unknown>>()
-  return {
-    holdOpen: (work) => {
-      const end = (): boolean => running.delete(ended)
-      const ended = work.then(end, end)
-      running.add(ended)
-    },
-    settled: async () => {
-      for (const ended of running) await ended
-    },
-  }
-}
-
 function reportKeyChange({ name, emit, store }: Pick<Block, 'emit' | 'name' | 'store'>): void {
   emit?.(keyChangeEvent(name))
   if (store !== null && store.trim === undefined)
@@ -273,51 +260,6 @@ function unlockWrappersFor(
   const keys = [unlockKey ?? []].flat()
   const [current = null, former = null] = keys.map((key) => wrapperFor(key, name, Refusal))
   return { current, former }
-}
-
-/** The queue of a block's writes, and the two stages in which the block closes. */
-interface Lifetime extends Pick<Block, 'checkOpen' | 'holdOpen' | 'inTurn' | 'setLastWrite' | 'settled'> {
-  /** The first stage: once it has aborted, new calls are refused. */
-  readonly ending: AbortController
-  /** The second stage: waits for the work that has begun, and releases the directory. */
-  readonly release: (after: 'close' | 'failed-opening') => Promise<void>
-}
-
-function createLifetime(
-  name: BlockName,
-  directory: string,
-  held: { readonly release: () => void },
-  Refusal: BlockErrorClass,
-): Lifetime {
-  const queue = createSerialQueue()
-  const { holdOpen, settled } = trackWork()
-  const ending = new AbortController()
-  let isReleased = false
-  let lastWrite: (() => Promise<void>) | null = null
-  const closed = (): Error => new Refusal('ALREADY_CLOSED', `${directory} was closed; open it again`)
-  const checkOpen = (): void => {
-    if (ending.signal.aborted) throw closed()
-  }
-  const inTurn: SerialQueue = async (job) =>
-    await queue(async () => {
-      if (isReleased) throw closed()
-      return await job()
-    }).catch((error: unknown) => {
-      throw translateFileSystemError(error, join(directory, name), Refusal)
-    })
-  const release: Lifetime['release'] = async (after) => {
-    // Work of several turns ends first, because each turn after the release is refused.
-    await settled()
-    await queue(async () => {
-      if (after === 'close') await lastWrite?.()
-      isReleased = true
-      held.release()
-    })
-  }
-  const setLastWrite: Block['setLastWrite'] = (write) => {
-    lastWrite = write
-  }
-  return { ending, checkOpen, inTurn, holdOpen, settled, setLastWrite, release }
 }
 
 /** Returns the member `methods` of a block, which builds its public `lock` and `close`. */
