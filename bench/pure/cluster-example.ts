@@ -1,13 +1,9 @@
-// Compiles `examples/pure-cluster` against the built packages, and loads it.
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+// Loads the built `examples/pure-cluster`.
+import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import type { SecretCatalogueState } from '@leastwise/secrets'
 import type { TokenRegistry } from '@leastwise/tokens'
-
-const ROOT = resolve(import.meta.dirname, '../../..')
-const SOURCES = join(ROOT, 'examples/pure-cluster')
 
 export interface State {
   readonly root: string
@@ -34,18 +30,6 @@ export interface Example {
   readonly openState: (store: object, unlockKey: string, createCa: () => Promise<object>) => Promise<SharedState>
   readonly startServer: (options: object) => Promise<{ readonly port: number }>
   readonly post: (url: string, tls: object, body?: object) => Promise<string>
-}
-
-/** Returns the folder with the JavaScript. It lies inside the repository, so that its imports resolve. */
-export function buildExample(): string {
-  const folder = join(ROOT, '.leastwise/bench/pure-cluster')
-  mkdirSync(folder, { recursive: true })
-  for (const name of readdirSync(SOURCES)) {
-    const text = readFileSync(join(SOURCES, name), 'utf8')
-    writeFileSync(join(folder, name), text.replaceAll("'leastwise/", "'@leastwise/"))
-  }
-  execFileSync(process.execPath, [join(ROOT, 'node_modules/typescript-native/bin/tsc'), '-p', folder, '--noCheck'])
-  return folder
 }
 
 export async function loadExample(folder: string): Promise<Example> {

@@ -13,12 +13,13 @@ import {
 import { type SecretCatalogueInput, secretCatalogue } from '@leastwise/secrets'
 import { createId, mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens'
 import { generateUnlockKey } from '@leastwise/tokens/node'
+import { buildExample } from '../build-example.ts'
 import { QUICK } from '../harness.ts'
 import { kill, runDirectory, whenReady } from '../mtls/side.ts'
 import { startPostgres } from '../postgres/servers.ts'
 import { cpuMs } from '../process-use.ts'
 import { type Area, type Row, valueRow } from '../row.ts'
-import { buildExample, type Example, loadExample, type State } from './cluster-example.ts'
+import { type Example, loadExample, type State } from './cluster-example.ts'
 
 const GOALS = { nodes: 1000, joinMs: 50, pollMs: 5 }
 const UNLOCK_KEY = generateUnlockKey()
@@ -142,7 +143,7 @@ export const cluster: Area = async function* (effort) {
     yield { job: 'join', versus: `${GOALS.nodes} nodes`, absent: "this needs Debian's postgresql" }
     return
   }
-  const folder = buildExample()
+  const folder = buildExample('pure-cluster')
   const setup = { example: await loadExample(folder), folder, connectionString: postgres.connectionString }
   for (const nodes of [100, 1000, 10_000]) yield* measure(setup, nodes, effort === QUICK ? 4 : 20)
 }
