@@ -32,7 +32,7 @@ async function managerAndWorker() {
 
 /** Returns a response that the service never ends. */
 async function openResponse(service: Identity, worker: Identity): Promise<IncomingMessage> {
-  const server = createServer(service.serverOptions(), (incoming, response) => {
+  const server = createServer(service.serverOptions({ anonymous: true }), (incoming, response) => {
     response.write(service.peerOf(incoming).role)
   })
   const [response] = (await once(get(await listen(server), worker.clientOptions()), 'response')) as [IncomingMessage]

@@ -58,7 +58,7 @@ async function openTarget() {
 /** A server that repeats the public root with this certificate, and notes each request. */
 async function poseAs(identity: Identity, trustBundle: string): Promise<{ url: string; seen: string[] }> {
   const seen: string[] = []
-  const server = createServer(identity.serverOptions(), (incoming, response) => {
+  const server = createServer(identity.serverOptions({ anonymous: true }), (incoming, response) => {
     void text(incoming).then((body) => {
       seen.push(`${incoming.url} ${body}`)
       response.end(JSON.stringify({ trustBundle }))
