@@ -26,7 +26,7 @@ async function managerAndWorker() {
   const manager = closedAtEnd(await openIdentity({ directory: tempDir(), ca }))
   const worker = await testMachine(ca)
   const target = await serveCalls(manager, (call) => {
-    const peer = manager.peerOf(call, call.request === 'admin' ? 'manager' : undefined)
+    const peer = call.request === 'admin' ? manager.peerOf(call, 'manager') : manager.peerOf(call)
     return call.request === 'fingerprint' ? String(peer.fingerprint) : peer.nodeId
   })
   return { ca, manager, worker, target, client: clientOn(worker.grpcChannel(grpc, { target })) }
