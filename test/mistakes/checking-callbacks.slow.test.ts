@@ -127,7 +127,7 @@ const SERVER_CHECKS: Record<string, Run<() => undefined>> = {
   hotAgent: async (checkServerIdentity) =>
     await callManager({ agent: node.hotAgent(hot, { checkServerIdentity }).agent }),
   hotDispatcher: async (checkServerIdentity) => {
-    const create = (connector: node.Connector) => new undici.Agent({ connect: connector as never })
+    const create = (connector: node.Connector) => new undici.Agent({ connect: connector })
     const { dispatcher } = node.hotDispatcher(hot, create, { connect: { checkServerIdentity } })
     return await fetchWith(dispatcher, await listen(createManagerServer()))
   },

@@ -46,7 +46,7 @@ export function withCurrentCertificate<Options extends object>(
   checkArgument('identity.tls', 'options', options, OBJECT)
   checkAwaited('identity.tls: options', options)
   const read = (part: Part): Buffer | string => {
-    const pem = String(current()?.[part] ?? '')
+    const pem = ((current()?.[part] ?? '') as Buffer | string).toString()
     // Node throws for an empty buffer, and takes an empty string for no key.
     return part === 'key' && pem !== '' ? hiddenKey(pem) : pem
   }
