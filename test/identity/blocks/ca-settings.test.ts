@@ -32,7 +32,8 @@ const SETTINGS = { lifetimeMs: 24 * HOUR_MS, temporary: { zones: ['ci'], lifetim
 describe('the settings of a CA', () => {
   it('apply to each later process that omits them, until another value is given', async () => {
     const store = memoryStore()
-    const hoursWith = async (options: Partial<CaOptions>) => await hoursAt(await memoryCa({ store, ...options }))
+    const hoursWith = async (options: Pick<CaOptions, 'lifetimeMs' | 'temporary'>) =>
+      await hoursAt(await memoryCa({ store, ...options }))
     expect(await hoursWith(SETTINGS)).toEqual([24, 2])
     expect(await hoursWith({})).toEqual([24, 2])
     // This process only opens the CA.
