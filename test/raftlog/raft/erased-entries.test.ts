@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import { openRaftStorage } from '@leastwise/raftlog/node'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -20,4 +21,12 @@ it.each([
   expect(largestFileBytes()).toBeGreaterThan(ENTRY_BYTES)
   await storage.compact(1)
   expect(largestFileBytes()).toBeLessThan(ENTRY_BYTES)
+})
+
+it('a logged storage shows neither its snapshot nor its entries', async () => {
+  await using storage = await openRaftStorage({ directory: join(tempDir(), 'raft') })
+  await storage.save({ entries: [1, 2].map((index) => ({ index, term: 1, data: Uint8Array.of(217) })) })
+  await storage.saveSnapshot({ index: 1, data: Uint8Array.of(217) })
+  expect(JSON.stringify(storage) + inspect(storage, { depth: null, getters: true })).not.toContain('217')
+  expect(storage.snapshot?.data).toEqual(Uint8Array.of(217))
 })

@@ -1,10 +1,6 @@
-import { readdirSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { openRaftStorage } from '@leastwise/raftlog/node'
 import { createRaftStorage, memoryLog } from '@leastwise/raftlog/parts'
 import { expect, it, vi } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
 
 const data = Uint8Array.of(1)
 const update = (index: number, commit: number) => ({

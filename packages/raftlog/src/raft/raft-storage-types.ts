@@ -36,6 +36,7 @@ export interface RaftStorage extends AsyncDisposable {
    * the index of the snapshot.
    */
   readonly hardState: RaftHardState
+  /** It is not enumerable, so that a logger does not print it. */
   readonly snapshot: RaftSnapshot | null
   /** The index of the first entry that can be read; `lastIndex + 1` if there is none. */
   readonly firstIndex: number
