@@ -1,11 +1,9 @@
 import { onTestFinished, vi } from 'vitest'
-import { warned } from '../../packages/base/src/arguments/unchecked.ts'
 import { givenDeciderWarnings } from '../../packages/raftlog/src/node/app-state/decider-warnings.ts'
 
 /** Collects the messages of the process's warnings until the end of the test. With `code`, it returns only those. */
 export function collectWarnings(code = 'LEASTWISE_'): () => string[] {
   // Test files share a process, which gives some warnings only once.
-  warned.clear()
   givenDeciderWarnings.clear()
   const warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => warning.mockRestore())

@@ -1,5 +1,4 @@
 import { expect, it, type TestOptions } from 'vitest'
-import { warned } from '../../../packages/base/src/arguments/unchecked.ts'
 import { collectWarnings } from '../../support/warnings.ts'
 import { type Lines, leaksIn, print } from '../sweeps/logged-secrets.ts'
 import { mistakesIn } from './mistakes.ts'
@@ -51,7 +50,6 @@ async function tryMistakes<Input extends object>(row: Decision<Input>): Promise<
   const { bad, good, run, nested = [], more = {}, foreign = {}, accepts = {} } = row
   const warnings = collectWarnings('LEASTWISE_UNCHECKED')
   const decide = async (input: object): Promise<string> => {
-    warned.clear()
     const before = warnings().length
     const result = await run(input as Input)
     if (result === false || result === null) return 'refuses'

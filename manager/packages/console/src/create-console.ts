@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { asError, checkOptions, OPTION_TYPES } from '@leastwise/base'
+import { asError, FUNCTION, optional, type Rules, readOptions, textRule } from '@leastwise/base'
 import { type Reply, renderRefusal } from './html/document.ts'
 import type { ConsoleManager } from './ports.ts'
 import { renderRoute } from './routes.ts'
@@ -33,11 +33,14 @@ const PATH_PATTERN = /^(\/(?!\.\.?(\/|$))[\w.~@%-]+)*\/?$/
 
 const PREFIX_HEADER = 'x-forwarded-prefix'
 
-const TYPES = {
-  ...OPTION_TYPES,
-  'the result of openManager or connectManager': (value: unknown): boolean =>
-    typeof (value as Partial<ConsoleManager> | null)?.nodes?.list === 'function',
-  'a path such as /fleet': (value: unknown): boolean => typeof value === 'string' && PATH_PATTERN.test(value),
+const CONSOLE_OPTIONS: Rules<ConsoleOptions> = {
+  manager: {
+    expected: 'the result of openManager or connectManager',
+    test: (value) => typeof (value as Partial<ConsoleManager> | null)?.nodes?.list === 'function',
+  },
+  authorize: FUNCTION,
+  path: optional(textRule('a path such as /fleet', (path) => PATH_PATTERN.test(path))),
+  now: optional(FUNCTION),
 }
 
 /** The part of a request's target that follows the console's path. */
@@ -79,22 +82,7 @@ const hasOtherListener = (server: unknown): boolean =>
  * @throws TypeError if an option is missing or invalid.
  */
 export function createConsole<Incoming = IncomingMessage>(options: ConsoleOptions<Incoming>): ConsoleHandler {
-  const {
-    manager,
-    authorize,
-    path,
-    now = Date.now,
-  } = checkOptions(
-    'createConsole',
-    options,
-    {
-      manager: 'the result of openManager or connectManager',
-      authorize: 'a function',
-      path: 'a path such as /fleet?',
-      now: 'a function?',
-    },
-    TYPES,
-  )
+  const { manager, authorize, path, now = Date.now } = readOptions('createConsole', options, CONSOLE_OPTIONS)
   const ownBase = path?.replace(/\/$/, '')
   const reported = new Set<string>()
   /** Reports only the first failure of each kind, so that a stranger's requests cannot fill the log. */

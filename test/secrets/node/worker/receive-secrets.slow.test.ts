@@ -259,6 +259,8 @@ describe('receiveSecrets', () => {
     for (const change of [{ run: undefined }, { identity: {} }, { owner: { uid: 1 } }, { directory: 'a' }])
       await expect(receiveSecrets({ ...options, ...change } as never)).rejects.toThrow(TypeError)
     await expect(receiveSecrets({ ...options, signal: new AbortController() } as never)).rejects.toThrow('AbortSignal')
-    await expect(receiveSecrets({ ...options, clock: { now: Date.now } } as never)).rejects.toThrow('clock.sleep must be a function')
+    await expect(receiveSecrets({ ...options, clock: { now: Date.now } } as never)).rejects.toThrow(
+      'clock.sleep must be a function',
+    )
   })
 })

@@ -1,5 +1,5 @@
 import { isUint8Array } from 'node:util/types'
-import { checkOption, checkOptions, OPTION_TYPES, type OptionTable, type ValueCheck } from '@leastwise/base'
+import { checkOption, checkOptions, OPTION_TYPES, type OptionTable, type ValueCheck } from './option-checks.ts'
 
 const {
   'a string': isString,

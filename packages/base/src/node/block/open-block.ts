@@ -71,16 +71,6 @@ export type WithStorage<Options extends BlockOptions> = Omit<Options, 'directory
       }
   )
 
-/** The types of {@link BlockOptions}, for `checkOptions`. */
-export const BLOCK_OPTION_TYPES = {
-  directory: 'the path of a directory?',
-  store: 'an object?',
-  unlockKey: 'an unlock key or a pair of keys?',
-  waitForDirectoryMs: 'a whole number?',
-  clock: 'an object?',
-  onEvent: 'a function?',
-} as const
-
 /** The rules of {@link BlockOptions}, for `readOptions`. */
 export const BLOCK_OPTIONS: Rules<WithStorage<BlockOptions>> = {
   directory: optional(DIRECTORY),

@@ -1,6 +1,4 @@
 import {
-  checkBigint,
-  checkEpochMs,
   checkStringOrNumber,
   concatBytes,
   copyWithKeys,
@@ -87,9 +85,7 @@ const PIECE_BYTES = 1024 * 1024
 // Entries are collected into parts of about this size. The tag and checksum of each part then add little overhead.
 const GATHERED_BYTES = 256 * 1024
 
-function checkOptions({ clusterId, logId, wrapper, now, upTo, companions = [] }: BackupOptions): void {
-  if (typeof now !== 'number') checkEpochMs('now', now)
-  if (upTo !== undefined) checkBigint('upTo', upTo)
+function checkRanges({ clusterId, logId, wrapper, companions = [] }: BackupOptions): void {
   checkWrapper(wrapper)
   if (!isLogId(clusterId)) throw new RangeError('cluster id must be 1 to 64 visible ASCII characters')
   if (!isLogId(logId)) throw new RangeError('log id must be 1 to 64 visible ASCII characters')
@@ -217,7 +213,7 @@ async function* backupPieces(
   log: BackupSource,
   options: BackupOptions,
 ): AsyncGenerator<Uint8Array<ArrayBuffer>, BackupReceipt, void> {
-  checkOptions(options)
+  checkRanges(options)
   const { clusterId, logId, wrapper, suite, random, now, companions = [], signal } = options
   signal?.throwIfAborted()
   const ring = await lockedRing(options.keys)
