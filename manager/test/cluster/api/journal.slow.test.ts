@@ -158,3 +158,9 @@ it('a listener that evolve calls can read the journal and append to it', async (
   await using again = await openJournal({ directory, initial: [] as readonly string[], evolve })
   expect(again.state).toEqual(['order', 'receipt after 0 events'])
 })
+
+it('a journal shows its state to no logger', async () => {
+  await using journal = await sum({ directory: join(directory, 'logged') })
+  expect(JSON.stringify(journal)).toBe('{}')
+  expect(journal.state).toBe(0)
+})

@@ -72,7 +72,7 @@ describe('a large value', () => {
   it.each(['a', 'é', '€😀', '\ufeff'])('of %j is decoded from UTF-8 unchanged', (characters) => {
     const text = characters.repeat(MIB)
     expect(decodeUtf8(Buffer.from(text)) === text).toBe(true)
-    expect(() => decodeUtf8(Buffer.concat([Buffer.from(text), Uint8Array.of(0xff)]))).toThrow('not UTF-8')
+    expect(() => decodeUtf8(Buffer.concat([Buffer.from(text), Uint8Array.of(0xff)]))).toThrow('not valid')
   })
 
   it.each([',1 ]', ',1] ', ',1E3]', ',{"$big":"01"}]'])(

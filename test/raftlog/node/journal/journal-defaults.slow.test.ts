@@ -78,7 +78,7 @@ describe.each([
   it('gets a new field of initial after a snapshot, but no field that evolve has removed', async () => {
     const evolve = ({ draft: _draft, ...state }: Fields, event: Fields): Fields => ({ ...state, ...event })
     const options = { ...createPlace(), evolve, unlockKey }
-    const old = await openJournal({ ...options, initial: { draft: true } as Fields })
+    const old = await openJournal({ ...options, initial: { draft: true } })
     await old.append({ owner: 'ada' })
     await old.lock({ unlockKey })
     await old.close()
@@ -99,7 +99,7 @@ describe.each([
     await old.append({ euros: 2 })
     await old.lock({ unlockKey })
     await old.close()
-    await using updated = await openJournal({ ...options, version: 2, initial: { cents: 0 } as Fields })
+    await using updated = await openJournal({ ...options, version: 2, initial: { cents: 0 } })
     expect(updated.state).toEqual({ euros: 2 })
   })
 

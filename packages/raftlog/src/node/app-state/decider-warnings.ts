@@ -3,7 +3,7 @@
 import { emitWarning } from '@leastwise/base/node'
 
 /** The messages that this process has given. */
-export const givenDeciderWarnings: Set<string> = /* @__PURE__ */ new Set()
+export const givenDeciderWarnings: Set<string> = /* @__PURE__ */ new Set<string>()
 
 /** Gives each message once in a process. */
 export function warnOfDecider(message: string): void {

@@ -26,8 +26,8 @@ const MIN_NEED_PER_EVENT_BYTE = 16
 /** Returns the size of the old generation, as far as it is known. */
 function findHeapBytes(): number {
   // Bun does not use V8, and its limit follows the present use.
-  const limit = process.versions['bun'] ? 0 : process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit
-  if (!(limit > 0)) return Number.POSITIVE_INFINITY
+  if (process.versions['bun'] !== undefined) return Number.POSITIVE_INFINITY
+  const limit = process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit
   const flags = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ')
   const flagMib = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1]
   const { maxOldGenerationSizeMb } = process.getBuiltinModule('node:worker_threads').resourceLimits

@@ -1,7 +1,7 @@
 // Handles a text that may be as large as a state. A process that runs out of heap aborts, so such a text is written in
 // pieces, and kept outside the heap.
 
-import { isAscii, isUtf8, transcode } from 'node:buffer'
+import { isAscii } from 'node:buffer'
 
 /** Takes the next piece of a text. */
 export type PutText = (piece: string) => void
@@ -14,12 +14,22 @@ const MIN_EXTERNAL_BYTES = 1024 * 1024
 
 export const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
+const UTF8_OPTIONS = { fatal: true, ignoreBOM: true }
+const UTF8 = /* @__PURE__ */ new TextDecoder('utf-8', UTF8_OPTIONS)
+
 /** @throws TypeError for bytes that are not UTF-8. */
 export function decodeUtf8(bytes: Uint8Array): string {
-  if (!isUtf8(bytes)) throw new TypeError('the bytes are not UTF-8')
-  if (bytes.length < MIN_EXTERNAL_BYTES) return asBuffer(bytes).toString()
+  if (bytes.length < MIN_EXTERNAL_BYTES) return UTF8.decode(bytes)
   if (isAscii(bytes)) return asBuffer(bytes).toString('latin1')
-  return transcode(bytes, 'utf8', 'utf16le').toString('utf16le')
+  const decoder = new TextDecoder('utf-8', UTF8_OPTIONS)
+  const utf16 = Buffer.alloc(2 * bytes.length)
+  let size = 0
+  for (let start = 0; start < bytes.length; start += PIECE_LENGTH) {
+    const end = start + PIECE_LENGTH
+    const piece = decoder.decode(bytes.subarray(start, end), { stream: end < bytes.length })
+    size += utf16.write(piece, size, 'utf16le')
+  }
+  return utf16.toString('utf16le', 0, size)
 }
 
 /** Collects the pieces of a text as UTF-8. */
