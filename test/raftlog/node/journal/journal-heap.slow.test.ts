@@ -8,7 +8,7 @@ const PROGRAM = join(import.meta.dirname, '../../support/fill-journal.mjs')
 it.each([
   ['directory', 'texts', 6000],
   ['directory', 'bytes', 180],
-  ['directory', 'records', 50_000],
+  ['directory', 'records', 60_000],
   ['store', 'texts', 3000],
   ['store', 'bytes', 100],
 ])(

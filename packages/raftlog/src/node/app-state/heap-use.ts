@@ -22,6 +22,8 @@ const COPIES_OF_TEXT = 2
 const COPIES_OF_TEXT_IN_STORE = 3.7
 /** Until a state is measured again, each byte of its new events is taken to need at least this much. */
 const MIN_NEED_PER_EVENT_BYTE = 16
+/** A loaded state is not measured yet, and may consist of tiny objects. */
+const MAX_NEED_PER_LOADED_BYTE = 64
 
 /** Returns the size of the old generation, as far as it is known. */
 function findHeapBytes(): number {
@@ -49,7 +51,7 @@ export class HeapUse {
     historyBytes: 0,
     need: 0,
   }
-  #needPerEventByte = MIN_NEED_PER_EVENT_BYTE
+  #needPerEventByte = MAX_NEED_PER_LOADED_BYTE
   /** This state's part of `allRestingBytes`. It is null after `close`. */
   #restingBytes: number | null = 0
 

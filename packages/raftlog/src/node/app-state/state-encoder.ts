@@ -22,7 +22,7 @@ const MAX_EXTRA_TAG_BYTES = 12
  * The heap that each part of a state takes while the state is encoded or rebuilt, apart from its characters. V8 keeps an
  * object with many fields as a hash table.
  */
-const HEAP_BYTES = { value: 28, record: 300, array: 240, otherObject: 480, fieldOfTable: 96 } as const
+const HEAP_BYTES = { value: 28, record: 200, array: 240, otherObject: 480, fieldOfTable: 96 } as const
 const MAX_FIELDS_WITHOUT_TABLE = 128
 /** With one such character, V8 takes two bytes for each character of a string. */
 const WIDE_CHARACTER = /[\u0100-\uffff]/
