@@ -7,16 +7,18 @@ import { readPage } from '../support/user-project.ts'
 
 describePeer('the files of a task', needs('ip'), () => {
   describe('under root', requires('mount', 'namespaces'), () => {
-    it('include a private home in memory and the shared /tmp, and a given HOME stays', async () => {
+    it('include a private home in memory and a /tmp that they share, and a given HOME stays', async () => {
       const { outputs, warnings } = await runJobs(
         {},
         {
           writer: {
             script: `${READ_SECRET} >~/login; stat -f -c %T ~; stat -c %a ~; echo ~ >/tmp/home; until [ -e /tmp/read ]; do sleep 0.1; done`,
+            share: ['/tmp'],
           },
           reader: {
             script:
               'until [ -s /tmp/home ]; do sleep 0.1; done; ls -A $(cat /tmp/home); grep -c leastwise-task /etc/passwd; : >/tmp/read',
+            share: ['/tmp'],
           },
           given: { script: 'echo $HOME', env: { HOME: '/srv' } },
         },
@@ -44,7 +46,7 @@ describePeer('the files of a task', needs('ip'), () => {
       expect(outputs).toEqual({ job: 'otter', ephemeral: 'otter' })
     })
 
-    it('need no temporary directory in a container, where a program never runs as the given owner', async () => {
+    it('need no TMPDIR of the worker in a container, where a program never runs as the given owner', async () => {
       const machine = {
         setup: 'export TMPDIR=/missing',
         rights: ['--bounding-set=-sys_admin'],
@@ -53,7 +55,7 @@ describePeer('the files of a task', needs('ip'), () => {
       const { outputs } = await runJobs(machine, {
         job: { script: `${READ_SECRET} "$1/key" 2>/dev/null; echo " $HOME"` },
       })
-      expect(outputs).toEqual({ job: 'otter /' })
+      expect(outputs).toEqual({ job: expect.stringMatching(/^otter \/tmp\/ephemeral-\w+\/home$/) as string })
     })
 
     it("do not include a pod's join token, with the mode from the page on Kubernetes", async () => {
