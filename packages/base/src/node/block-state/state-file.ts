@@ -9,7 +9,7 @@
 // - `block.stateFile.mayBeUnflushed`: the file may have bytes that are readable, but not on the disk. This mark reaches
 //   the next process through the lock of the directory, and a crash sets it too.
 
-import { rm } from 'node:fs/promises'
+import { rm, stat } from 'node:fs/promises'
 import { createNotifier, type Notifier } from '../../async/notifier.ts'
 import { isRefusedWrite } from '../../errors/failure-reason.ts'
 import type { KeyWrapper } from '../../ports.ts'
@@ -181,6 +181,13 @@ async function loadFile<State, Event>(file: StateFile<State, Event>, content: Bu
   block.keyChanged()
 }
 
+/** Whether somebody else may have written the file, such as a second machine, or an operator who restores a backup. */
+async function hasOtherWriter<State, Event>({ block, path, end }: StateFile<State, Event>): Promise<boolean> {
+  if (!block.hasLock()) return true
+  const { size } = await stat(path)
+  return end !== null && size !== end.bytes
+}
+
 /**
  * Leaves a file with one record, so that a copy without its end is refused. With more records, such a copy would look
  * like a crash in an append, and open as an older state.
@@ -188,6 +195,7 @@ async function loadFile<State, Event>(file: StateFile<State, Event>, content: Bu
 async function compactAtClose<State, Event>(file: StateFile<State, Event>): Promise<void> {
   if (file.end?.records === 1) return
   try {
+    if (await hasOtherWriter(file)) return
     await replaceFile(file, await listSnapshot(file.rules, file.state), file.block.wrapper())
   } catch {
     // The disk may be full. The former file has each change, so `close` succeeds.

@@ -127,6 +127,8 @@ export interface Block {
   /** The directory, or `the store`, for messages. */
   readonly place: string
   readonly stateFile: StateFileStatus
+  /** Whether this process still has the lock of the directory. */
+  readonly hasLock: () => boolean
   /** Returns the path of the file `NAME.ENDING` in the directory, such as `ca.state`. */
   readonly pathOf: (ending: string, name?: BlockName) => string
   /**
@@ -195,6 +197,7 @@ async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, 
       directory: 'the store',
       path: '',
       stateFile: { mayBeUnflushed: false },
+      hasLock: () => false,
       release: nothing,
       removeIfNew: nothing,
     }
@@ -319,6 +322,7 @@ export async function openBlock<Opened>(
       isInDatabase: store !== null && Object.hasOwn(store, IN_DATABASE),
       place: directory,
       stateFile: held.stateFile,
+      hasLock: held.hasLock,
       pathOf: (suffix, blockName = name) => join(held.path, `${blockName}.${suffix}`),
       wrapper: () => wrappers.current,
       formerWrapper: () => wrappers.former,

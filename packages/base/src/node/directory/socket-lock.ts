@@ -50,7 +50,7 @@ const temporaryPathBeside = (path: string, hex: string): string => join(dirname(
  * Returns a string that identifies the file at this path. The inode alone is not enough, because a new file may reuse
  * it.
  */
-function readFileIdentity(path: string): string | null {
+export function readFileIdentity(path: string): string | null {
   const found = lstatSync(path, { bigint: true, throwIfNoEntry: false })
   return found === undefined ? null : `${found.ino} ${found.mtimeNs}`
 }
