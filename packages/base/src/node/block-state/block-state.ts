@@ -2,7 +2,9 @@
 // a list of encrypted events: in a file for one process, or in a store (the application's database) that several
 // processes may share.
 
-import type { Block } from '../block/open-block.ts'
+import { existsSync } from 'node:fs'
+import type { Block, BlockName } from '../block/open-block.ts'
+import { callStore } from './call-store.ts'
 import { openStateFile } from './state-file.ts'
 import { openStateInStore } from './state-in-store.ts'
 import type { BlockState, StateRules } from './state-types.ts'
@@ -13,4 +15,11 @@ export async function openBlockState<State, Event>(
   rules: StateRules<State, Event>,
 ): Promise<BlockState<State, Event>> {
   return block.store === null ? await openStateFile(block, rules) : await openStateInStore(block, block.store, rules)
+}
+
+/** Whether the directory or the store of this block holds a state of the block `name`. */
+export async function hasStoredState(block: Block, name: BlockName): Promise<boolean> {
+  if (block.store === null) return existsSync(block.pathOf('state', name))
+  const records = await callStore({ ...block, name }, block.store).read(0)
+  return records.length > 0
 }
