@@ -1,5 +1,5 @@
-import { mkdirSync, readdirSync } from 'node:fs'
-import { openManager, openNode } from '@leastwise/cluster'
+import { mkdirSync, readdirSync, statSync, truncateSync } from 'node:fs'
+import { createUnlockKey, openManager, openNode, restoreManager } from '@leastwise/cluster'
 import { postgresLog } from '@leastwise/cluster/postgres'
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
@@ -30,6 +30,26 @@ it.each(['~/data', '.next/data'])('a manager does not create %s, but founds a cl
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   await (await openManager({ directory, listen })).close()
   expect(readdirSync(directory)).toContain('state')
+})
+
+it('a restore does not create .next/data, but fills it', async () => {
+  const unlockKey = createUnlockKey()
+  await using manager = await openManager({ directory: tempDir(), listen, unlockKey })
+  const { file, digest } = await manager.backup(`${tempDir()}/backup`)
+  const options = { file, digest, unlockKey, directory: '.next/data' }
+  await expect(restoreManager(options)).rejects.toThrowCode('DATA_DIRECTORY_MISSING')
+  mkdirSync(options.directory, { recursive: true, mode: 0o700 })
+  expect((await restoreManager(options)).nodeId).toBe(manager.id)
+})
+
+it('a copy of a closed manager is refused if its last changes are cut off', async () => {
+  const manager = await openManager({ directory: 'data', listen })
+  await manager.tokens.create({ role: 'worker' })
+  await manager.close()
+  const segments = readdirSync('data/state/log').filter((name) => name.endsWith('.log'))
+  const lastFilled = `data/state/log/${segments.sort().at(-2)}`
+  truncateSync(lastFilled, statSync(lastFilled).size - 100)
+  await expect(openManager({ directory: 'data', listen })).rejects.toThrow('truncated')
 })
 
 it('a node does not create a path that no shell has expanded', async () => {

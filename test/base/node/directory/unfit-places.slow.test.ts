@@ -1,9 +1,17 @@
-import { mkdirSync, readdirSync } from 'node:fs'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { describeUnfitPlace } from '@leastwise/base/node'
 import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { moveBlocks } from '@leastwise/identity/node/stores/internal'
-import { clearWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
-import { createLog, fileKeyStore, openJournal, openRaftStorage, systemRandom } from '@leastwise/raftlog/node'
+import { moveBlocks, sqliteStore } from '@leastwise/identity/node/stores/internal'
+import { clearWrapper, createBackup, unlockKeyWrapper } from '@leastwise/raftlog'
+import {
+  createLog,
+  fileKeyStore,
+  nodeCipherSuite,
+  openJournal,
+  openRaftStorage,
+  restoreLog,
+  systemRandom,
+} from '@leastwise/raftlog/node'
 import { openSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { createPublisher, openPublisher, openWorkCheck } from '@leastwise/trust/node'
@@ -62,6 +70,13 @@ const CALLS: Readonly<Record<string, (directory: string) => Promise<unknown>>> =
     const keys = fileKeyStore(`${tempDir()}/keys`)
     await (await createLog({ directory, clusterId: 'shop', logId: 'one', keys, wrapper: clearWrapper })).close()
   },
+  restoreLog: async (directory) => {
+    const newLog = () => ({ clusterId: 'shop', logId: 'one', keys: fileKeyStore(`${tempDir()}/keys`), wrapper })
+    const original = newLog()
+    await using log = await createLog({ ...original, directory: `${tempDir()}/log` })
+    const backup = createBackup(log, { ...original, suite: nodeCipherSuite, random: systemRandom, now: Date.now() })
+    await restoreLog(backup, { ...newLog(), directory, backupWrapper: wrapper })
+  },
   moveBlocks: async (directory) => {
     const store = memoryStore()
     await (await newCa(store)).close()
@@ -95,3 +110,14 @@ it('an identity may lie in the output of a build, but not behind a tilde', async
   await (await openIdentity({ directory: '.next/data', ca })).close()
   expect(readdirSync('.')).toEqual(['.next'])
 })
+
+it.each(['shop.db\r', '"shop.db"', '$DATABASE'])(
+  'sqliteStore does not create %j, but uses it once it exists',
+  requires('POSIX', 'node:sqlite'),
+  async (path) => {
+    await expect(openCa({ store: sqliteStore(path), unlockKey })).rejects.toThrow('is not created')
+    expect(readdirSync('.')).toEqual([])
+    writeFileSync(path, '')
+    expect(await sqliteStore(path).append('ca', 0, Uint8Array.of(1))).toBe(true)
+  },
+)

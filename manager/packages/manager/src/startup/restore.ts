@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkHasProperty } from '@leastwise/base'
 import { acquireSocketLock, resolveDataDirectory, type Store, translateSocketError } from '@leastwise/base/node'
@@ -164,6 +164,8 @@ async function restoreDirectory(
         },
       }
       const directory = join(founding, 'log')
+      // The data directory has passed the check of its place. `restoreLog` would repeat it for a missing folder.
+      mkdirSync(directory, { mode: 0o700 })
       const place = { directory, clusterId, logId, keys, wrapper }
       const { companions } = await restoreLog(readBackupFile(file), {
         ...place,

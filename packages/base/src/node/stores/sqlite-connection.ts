@@ -3,6 +3,7 @@
 
 import { chmodSync, existsSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { findTypingMistake } from '../directory/replaced-places.ts'
 import { emitWarning } from '../warning.ts'
 import { hasReason } from './database-errors.ts'
 import { query, type Statement } from './sql-statements.ts'
@@ -139,14 +140,21 @@ export function runOnConnection(db: SqliteConnection, statement: Statement): unk
   throw new Error('database is locked by a transaction on the same connection; do not wait for the store inside it')
 }
 
+function checkNewPath(path: string): void {
+  if (!existsSync(dirname(path)))
+    throw new Error('the directory of the SQLite file does not exist; create it, or correct the path')
+  const mistake = findTypingMistake(path)
+  if (mistake !== undefined)
+    throw new Error(`the SQLite file is not created, because its path ${mistake}; correct the path`)
+}
+
 /** Opens a file with `node:sqlite`. Only its owner can read a new file. */
 export function openSqliteFile(path: string): SqliteConnection {
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite') as {
     readonly DatabaseSync: new (path: string) => SqliteConnection
   }
-  if (!path.startsWith('file:') && !existsSync(dirname(path)))
-    throw new Error('the directory of the SQLite file does not exist; create it, or correct the path')
   const isNew = !existsSync(path)
+  if (isNew && !path.startsWith('file:')) checkNewPath(path)
   const db = new DatabaseSync(path)
   if (isNew && existsSync(path)) chmodSync(path, 0o600)
   return db

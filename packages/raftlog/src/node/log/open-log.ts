@@ -71,6 +71,12 @@ export function logParts(options: LogOptions): SealedLogParts {
   }
 }
 
+/** Call it before the directory of a log is created. */
+export function refuseUnfitPlace({ files, directory }: LogOptions): void {
+  const problem = files === undefined ? describeUnfitPlace(directory) : null
+  if (problem !== null) throw new RaftLogError('DATA_DIRECTORY_MISSING', problem)
+}
+
 /**
  * Creates an empty encrypted log in a directory, and opens it. If an earlier call was interrupted, call it again: keys
  * that are already stored are reused, and never replaced.
@@ -104,8 +110,7 @@ export function logParts(options: LogOptions): SealedLogParts {
  */
 export async function createLog(options: LogOptions): Promise<SealedLog> {
   const settings = readOptions('createLog', options, LOG_OPTIONS)
-  const problem = settings.files === undefined ? describeUnfitPlace(settings.directory) : null
-  if (problem !== null) throw new RaftLogError('DATA_DIRECTORY_MISSING', problem)
+  refuseUnfitPlace(settings)
   return await createSealedLog(logParts(settings))
 }
 

@@ -2,7 +2,7 @@ import { BYTES, limit, type Rules, readOptions } from '@leastwise/base'
 import { type RestoredBackup, restoreBackup } from '../../../extras/backup/restore-backup.ts'
 import { SIGNAL, WRAPPER } from '../../../port-rules.ts'
 import type { KeyWrapper } from '../../../ports.ts'
-import { LOG_OPTIONS, type LogOptions, logParts } from '../../log/open-log.ts'
+import { LOG_OPTIONS, type LogOptions, logParts, refuseUnfitPlace } from '../../log/open-log.ts'
 
 /** Options of {@link restoreLog}: those of the log to create, and those that open the backup. */
 export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {
@@ -66,6 +66,7 @@ export async function restoreLog(
   options: RestoreLogOptions,
 ): Promise<RestoredBackup> {
   const { backupWrapper, digest, signal, ...place } = readOptions('restoreLog', options, RESTORE_OPTIONS)
+  refuseUnfitPlace(place)
   const log = logParts(place)
   return await restoreBackup(source, {
     wrapper: backupWrapper,
