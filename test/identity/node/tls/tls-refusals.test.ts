@@ -36,6 +36,20 @@ describe('a dispatcher of undici', () => {
     expect(() => agentOf(undici, { connect: { ca: 'other roots' } as never })).toThrow('ca comes from the identity')
   })
 
+  it.each([
+    ['role', 'worker', 'the second argument'],
+    ['zone', 'pay', 'the second argument'],
+    ['nodeId', 'zzgzrbtkkntr2qw5vkdr57omt', 'the second argument'],
+    ['checkServerIdentity', () => new Error('not pinned'), 'the option connect'],
+    ['crl', 'a list', 'the option connect'],
+  ])('refuses the check %s among the options of undici, which would ignore it', (name, value, place) => {
+    expect(() => agentOf(undici, { [name]: value })).toThrow(`${name}; move it into ${place}`)
+  })
+
+  it.each(['zone', 'checkServerIdentiy'])('refuses the unknown name %s in connect', (name) => {
+    expect(() => agentOf(undici, { connect: { [name]: 'pay' } })).toThrow(`connect has no option "${name}"`)
+  })
+
   it("is refused for Bun's own undici, which would check no server", () => {
     Object.assign(process.versions, { bun: '1.3.0' })
     onTestFinished(() => void Reflect.deleteProperty(process.versions, 'bun'))

@@ -2,11 +2,11 @@
 //
 // `hot` opens the TLS connections with that certificate.
 
-import { checkClientSettings, copySettings } from '@leastwise/base'
+import { checkClientSettings, copySettings, readField, readOptions } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
 import { type ClosableDispatcher, type Connector, createDispatcher } from './hot-dispatcher.ts'
 import type { Dialer } from './hot-tls-types.ts'
-import type { DialSettings } from './stock-settings.ts'
+import { DIAL_SETTINGS, type DialSettings } from './stock-settings.ts'
 import type { ManagerServerName } from './tls-options.ts'
 
 /** The part of the module `undici` that this package uses. Pass the whole module. */
@@ -30,6 +30,21 @@ export type UndiciAgents = <Dispatcher extends ClosableDispatcher>(
 ) => Dispatcher
 
 type SharedDispatcher = ClosableDispatcher & { readonly closed?: boolean; readonly destroyed?: boolean }
+
+/** Each release of `undici` has its own names, and it ignores all others. So only our own checks are refused there. */
+const PLACES_OF_CHECKS = {
+  role: 'the second argument',
+  zone: 'the second argument',
+  nodeId: 'the second argument',
+  checkServerIdentity: 'the option connect',
+  crl: 'the option connect',
+}
+
+function refuseMisplacedChecks(call: string, options: DispatcherOptions): void {
+  for (const [name, place] of Object.entries(PLACES_OF_CHECKS))
+    if (readField(options, name) !== undefined)
+      throw new TypeError(`${call}: undici ignores the option ${name}; move it into ${place}`)
+}
 
 let hasWarned = false
 
@@ -66,6 +81,8 @@ export function createUndiciAgents(
     { connect: settings = {}, ...options }: DispatcherOptions,
   ): Dispatcher => {
     checkClientSettings(call, 'connect', settings)
+    // Node checks the values of these settings.
+    readOptions<object>(`${call}: connect`, settings, {}, DIAL_SETTINGS)
     const open = (connect: Connector): Dispatcher =>
       new undici.Agent({
         ...options,
@@ -89,6 +106,7 @@ export function createUndiciAgents(
     checkRuntime(call, undici)
     if (options !== undefined) {
       checkClientSettings(call, 'options', options)
+      refuseMisplacedChecks(call, options)
       return create(undici, copySettings(options))
     }
     const sharedAgent = sharedByModule.get(undici)
