@@ -70,6 +70,7 @@ describe('creating assignment sets', () => {
     const after = { secrets: [], tasks: [task('t1')] }
     expect(incrementalSet(before, after, '1')?.changes).toHaveLength(1)
     expect(incrementalSet(before, after, '1', { sameTask: (a, b) => a.id === b.id })).toBeNull()
+    expect(() => incrementalSet(before, after, '1', { same: () => true } as never)).toThrow('has no option "same"')
   })
 
   it.each(['', '0', '01', 'x', '1234567890123456'])('refuses the cursor %j', (cursor) => {

@@ -21,6 +21,12 @@ it('decides once for one key and epoch', () => {
   expect(calls()).toBe(2)
 })
 
+it('refuses a misspelt or undefined expiresAt, with which a decision would outlast its certificate', () => {
+  const options = { max: 10, ttlMs: 1000, clock: manualClock() }
+  expect(() => createDecisionCache({ ...options, expireAt: () => 0 } as never)).toThrow('has no option "expireAt"')
+  expect(() => createDecisionCache({ ...options, expiresAt: undefined } as never)).toThrow(TypeError)
+})
+
 it('never returns a decision of another epoch', () => {
   const { decide } = counted()
   const cache = createDecisionCache<string>({ max: 10, ttlMs: 1000, clock: manualClock() })

@@ -144,6 +144,8 @@ describe('a cross-signed root in Docker’s form', () => {
     const options = { roots: [old.root], now: Date.now(), verifier: systemVerifier }
     const leaf = (await next.issue()).certificate
     expect(selfIssuedBridges([leaf, stranger], options)).toEqual([])
+    const withCheck = { ...options, isRevokedIssuer: () => true }
+    expect(() => selfIssuedBridges([leaf, stranger], withCheck)).toThrow('has no option "isRevokedIssuer"')
     const forged = await listen(serverContextOptions(identityOf(await node(next, 'manager', [stranger], [old]))))
     await expect(look(forged.port, old)).rejects.toThrowCode('PEER_UNTRUSTED')
     const cross = await dockerLike(old, next)

@@ -1,6 +1,8 @@
 // Remembers the results of checks of peers, so that a busy server does not verify one certificate again and again.
 
+import { ANYTHING, FUNCTION, limit, type Rules, readOptions } from '@leastwise/base'
 import { LRUCache } from 'lru-cache'
+import { CLOCK } from '../../../helpers/rules.ts'
 import type { Clock } from '../../../ports.ts'
 
 /** Options of {@link createDecisionCache}. */
@@ -15,6 +17,14 @@ export interface DecisionCacheOptions<Decision> {
    * certificate.
    */
   readonly expiresAt?: (decision: Decision) => number
+}
+
+const CACHE_RULES: Rules<DecisionCacheOptions<unknown>> = {
+  // `LRUCache` checks the size, and nothing is cached without a valid time.
+  max: ANYTHING,
+  ttlMs: ANYTHING,
+  clock: CLOCK,
+  expiresAt: limit(FUNCTION),
 }
 
 /**
@@ -53,7 +63,7 @@ interface CacheEntry<Decision> {
  * without copying.
  */
 export function createDecisionCache<Decision>(options: DecisionCacheOptions<Decision>): DecisionCache<Decision> {
-  const { max, ttlMs, clock, expiresAt } = options
+  const { max, ttlMs, clock, expiresAt } = readOptions('createDecisionCache', options, CACHE_RULES)
   // The expiry of `LRUCache` is not used. It follows a monotonic clock, but a decision expires by the time of `clock`.
   const entries = new LRUCache<string, CacheEntry<Decision>>({ max })
   return {
