@@ -35,11 +35,13 @@ function muteWarnings() {
 
 describe('createConsole', () => {
   it('needs a manager, authorize, and a plain path', () => {
-    expect(() => createConsole({ manager } as never)).toThrow('authorize is undefined; give a function')
-    expect(() => createConsole({ manager, authorize: true } as never)).toThrow('authorize is a boolean')
-    expect(() => createConsole({ manager: Promise.resolve(manager), authorize: allow } as never)).toThrow('manager is')
+    expect(() => createConsole({ manager } as never)).toThrow('authorize must be a function, but is undefined')
+    expect(() => createConsole({ manager, authorize: true } as never)).toThrow('but is a boolean')
+    expect(() => createConsole({ manager: Promise.resolve(manager), authorize: allow } as never)).toThrow(
+      'but is a Promise',
+    )
     for (const path of ['fleet', '//evil.example', '/a/../b', '/fleet?x', '/a b'])
-      expect(() => createConsole({ manager, authorize: allow, path }), path).toThrow('give a path such as /fleet')
+      expect(() => createConsole({ manager, authorize: allow, path }), path).toThrow('must be a path such as /fleet')
   })
 
   it('refuses every page unless authorize gives true, and then reads nothing', async () => {

@@ -66,7 +66,7 @@ const GUESSES: readonly (readonly [string, string, (...given: never[]) => unknow
   ['an id as a plan', 'planDelivery', secrets.deliver, secrets.memoryMount(), 'web'],
   ['a hold as a reader', 'hold.reader', secrets.deliver, secrets.memoryMount(), plan, secrets.createHold()],
   ['assignments as a set', 'completeSet', secrets.createHold().apply, { secrets: [], tasks: [] }],
-  ['a tmpfs without options', '{ name }', chooseTmpfs],
+  ['a tmpfs without options', 'the options must be an object', chooseTmpfs],
   ['a key file as a key type', 'openSigner', node.createNodeKey, key],
   [
     'a key with explicit curve parameters',

@@ -126,7 +126,7 @@ describe('a log on disk', requires('Linux'), () => {
     const disk = await openLogInDirectory('journal', { directory })
     onTestFinished(async () => await disk.log.close())
     const all = flushes()
-    expect([all[0], all.at(-1)]).toEqual(['/: creating', '/: keys log'])
+    expect([all[0], all.at(-1)]).toEqual(['/: creating log', '/: keys log'])
     await disk.testWrite()
     expect(flushes()).toEqual(['/log.test: 131072'])
   })

@@ -23,9 +23,9 @@ it.each([
   await storage.save(update(1, commit))
   const calls = [storage.saveSnapshot({ index: 1, data }), storage.save(update(2, 1)), storage.compact(1)]
   await nextTurn()
-  const meanwhile = { ...storage }
+  const meanwhile = { ...storage, snapshot: storage.snapshot }
   finishSnapshot()
   await Promise.all(calls)
   expect(meanwhile).toMatchObject({ snapshot: null, firstIndex: 1, lastIndex })
-  expect(storage).toMatchObject({ snapshot: { index: 1 }, firstIndex: 2, lastIndex: 2 })
+  expect([storage.snapshot?.index, storage.firstIndex, storage.lastIndex]).toEqual([1, 2, 2])
 })

@@ -22,7 +22,7 @@ it.each([
   ['heron -x', 'heron', '***'],
   ['herons', 'heron', 'herons'],
   ['a-heron', 'heron', 'a-heron'],
-  [' ', '\n', ''],
+  [' ', ' \n', ''],
 ])('an audit record names the program %j beside the stored value %j as %j', (word, text, name) => {
   expect(nameOf(word, withSecret(text))).toBe(name)
 })

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { clearWrapper, openKeyFile } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
+import { ownWrapper } from '../../../../packages/base/src/copies/unwrapped-keys.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 
@@ -9,7 +10,7 @@ it('the encryption key of a key file is wiped after each save and each load', as
   const { privateKey, certificateChain, trustBundle } = node
   const content = { privateKey, certificateChain, trustBundle, companion: {} }
   const keys: Uint8Array[] = []
-  const watched = {
+  const watched = ownWrapper({
     id: 'watched',
     wrap: (key: Uint8Array) => {
       keys.push(key)
@@ -20,7 +21,7 @@ it('the encryption key of a key file is wiped after each save and each load', as
       if (key !== null) keys.push(key)
       return key
     },
-  }
+  })
   const file = await openKeyFile(join(tempDir(), 'node.key'))
   await file.save(content, watched)
   expect(await file.load(watched)).toEqual(content)
