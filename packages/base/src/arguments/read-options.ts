@@ -71,7 +71,7 @@ export function readOptions<Options extends object>(
   for (const name in given) {
     const isKnown = Object.hasOwn(rules, name) || unused.includes(name)
     if (isKnown || !isGiven(given, name)) continue
-    const known = Object.keys(rules).join(', ') || 'none'
+    const known = Object.keys(rules).join(', ') || unused.join(', ') || 'none'
     throw new TypeError(`${call} has no option ${JSON.stringify(hideCredentials(name))}; it has ${known}`)
   }
 

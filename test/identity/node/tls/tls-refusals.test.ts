@@ -47,7 +47,7 @@ describe('a dispatcher of undici', () => {
   })
 
   it.each(['zone', 'checkServerIdentiy'])('refuses the unknown name %s in connect', (name) => {
-    expect(() => agentOf(undici, { connect: { [name]: 'pay' } })).toThrow(`connect has no option "${name}"`)
+    expect(() => agentOf(undici, { connect: { [name]: 'pay' } })).toThrow(`option "${name}"; it has ciphers`)
   })
 
   it("is refused for Bun's own undici, which would check no server", () => {
