@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import fs from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { Secret, SecretsError } from '@leastwise/secrets'
 import { createManualClock, placeSecrets, type StartingTask, type StartOptions } from '@leastwise/secrets/node'
