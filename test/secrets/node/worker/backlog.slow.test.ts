@@ -58,7 +58,6 @@ describe('a task without secrets', () => {
       },
       report: vi.fn(),
       isolation: withoutIsolation(undefined),
-      makeRoom: vi.fn(),
       clock: createManualClock(),
       stopGraceMs: 0,
       signalsChildren: true,
