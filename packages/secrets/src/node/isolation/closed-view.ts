@@ -3,6 +3,7 @@
 //
 // `MADE` is the mount option that creates a missing mount point.
 
+import { statSync } from 'node:fs'
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { unavailable } from '../system-error.ts'
 import { closedViewScript, EMPTY_FILE, SYSTEM_DIRECTORIES, VIEW_ROOT } from './closed-view-script.ts'
@@ -10,6 +11,8 @@ import { MADE } from './isolation-script.ts'
 import { isWithin, locate } from './paths.ts'
 import { tmpfsLimits } from './temporary-directories.ts'
 import type { View, ViewRequest } from './view.ts'
+
+const OTHERS_LIST_AND_ENTER = 0o005
 
 /** Formats one line of fstab(5). ASCII white space separates the fields, so it is escaped inside a field. */
 const mountLine = (source: string, target: string, type: string, options: string): string =>
@@ -39,6 +42,17 @@ function directoriesUpTo(top: string, path: string): readonly string[] {
   for (let directory = path; directory.startsWith(`${top}/`); directory = dirname(directory))
     directories.push(directory)
   return directories
+}
+
+function isPrivateDirectory(path: string): boolean {
+  const stats = statSync(path, { throwIfNoEntry: false })
+  return stats !== undefined && (stats.mode & OTHERS_LIST_AND_ENTER) !== OTHERS_LIST_AND_ENTER
+}
+
+/** Whether the script covers a directory above this path, so that the path is no longer there to be hidden. */
+function isCoveredByScript(path: string): boolean {
+  const parentsInEtc = directoriesUpTo('/etc', dirname(locate(path).real))
+  return isWithin(path, [VIEW_ROOT]) || parentsInEtc.some(isPrivateDirectory)
 }
 
 /**
@@ -78,8 +92,7 @@ function ownLines(request: ViewRequest, share: readonly string[], shareAndCwd: r
   // A directory inside another shared one is visible already, and gets no mount of its own. Such a mount would be
   // unsafe, because an earlier task may have replaced the directory by a link to any place.
   const shared = givenPaths.filter((path) => !isWithin(dirname(path), givenPaths))
-  // The view has nothing of the machine's `VIEW_ROOT`, and the script has covered it already.
-  const hidden = [deliveryRoot, ...hide.filter((path) => !isWithin(path, [VIEW_ROOT]))]
+  const hidden = [deliveryRoot, ...hide.filter((path) => !isCoveredByScript(path))]
   // The task must not rename these directories. A hidden path is a mount point, so only its parents need a pin.
   // An entry of `share` may lie inside another one, and so have no mount. It therefore needs a pin itself.
   const pinned = [...hidden.map((path) => dirname(locate(path).real)), ...share.map((path) => locate(path).real)]
