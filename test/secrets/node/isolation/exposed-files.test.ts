@@ -1,6 +1,7 @@
 import { chmodSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { generateUnlockKey, openCa } from '@leastwise/identity/node'
+import { openJournal, openRaftStorage } from '@leastwise/raftlog/node'
 import type { StartOptions } from '@leastwise/secrets/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { isOpenToOthers } from '../../../../packages/secrets/src/node/isolation/exposed-files.ts'
@@ -41,15 +42,28 @@ describe('the open blocks that a program without root could read', requires('POS
     expect(listHidden({ cwd: app })).toEqual([])
   })
 
+  it.each([
+    ['a journal', async (directory: string) => await openJournal({ directory, initial: 0, evolve: (sum) => sum + 1 })],
+    ['a Raft storage', async (directory: string) => await openRaftStorage({ directory })],
+  ])('include %s, until it closes', async (_, open) => {
+    const { app, data, listHidden } = await openApplication()
+    const directory = join(app, 'jobs')
+    const log = await open(directory)
+    onTestFinished(log.close)
+    expect(listHidden({ cwd: app })).toEqual([data, directory])
+    await log.close()
+    expect(listHidden({ cwd: app })).toEqual([data])
+  })
+
   it('stay visible if an option names their directory', async () => {
     const { app, data, listHidden } = await openApplication()
     expect([{ cwd: data }, { cwd: app, share: [data] }].map(listHidden)).toEqual([[], []])
   })
 
-  it('hide their files, but not a directory among them that an option names', async () => {
+  it('hide their files and sockets, but not a directory among them that an option names', async () => {
     const { app, data, listHidden } = await openApplication()
     const results = join(data, 'results')
     mkdirSync(results)
-    expect(listHidden({ cwd: app, share: [results] })).toEqual([join(data, 'ca.state')])
+    expect(listHidden({ cwd: app, share: [results] })).toEqual([join(data, 'ca.sock'), join(data, 'ca.state')])
   })
 })

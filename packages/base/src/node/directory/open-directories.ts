@@ -1,5 +1,5 @@
 type OpenDirectories = Set<{ readonly directory: string }>
 
-/** The directories with keys that blocks have open. The set is global, because each package has a copy of this module. */
+/** The directories of open blocks and logs. The set is global, because each package has a copy of this module. */
 export const openDirectories = (): OpenDirectories =>
   ((globalThis as Record<symbol, OpenDirectories>)[Symbol.for('leastwise.open-directories')] ??= new Set())

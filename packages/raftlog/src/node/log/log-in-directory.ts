@@ -10,6 +10,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path'
 import {
   emitWarning,
+  openDirectories,
   prepareDataDirectory,
   resolveDataDirectory,
   retryUntilDirectoryFree,
@@ -224,6 +225,9 @@ async function openWithKeys(
     }
     await listen()
   }
+  const held = { directory }
+  // A worker looks at this list, to hide the log and its key from the programs of its tasks.
+  openDirectories().add(held)
   return {
     ...reopenable,
     hasNewKey: opener.hasNewKey(),
@@ -233,6 +237,7 @@ async function openWithKeys(
       await reopenable.reopen()
     },
     release: async () => {
+      openDirectories().delete(held)
       opener.forgetKeys()
       await unlisten()
     },

@@ -39,7 +39,7 @@ function listAllBut(named: readonly string[], path: string): readonly string[] {
   if (named.includes(path)) return []
   if (!named.some((directory) => isWithin(directory, [path]))) return [path]
   // A mount on a link would hide its target.
-  const entries = readdirSync(path, { withFileTypes: true }).filter((entry) => entry.isFile() || entry.isDirectory())
+  const entries = readdirSync(path, { withFileTypes: true }).filter((entry) => !entry.isSymbolicLink())
   return entries.flatMap(({ name }) => listAllBut(named, join(path, name)))
 }
 
