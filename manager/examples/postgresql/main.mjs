@@ -15,7 +15,7 @@ const newPassword = () => randomBytes(24).toString('base64url')
 
 const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
 const { token } = await manager.tokens.create({ role: 'worker' })
-// `allowNoIsolation` lets this example run on each machine. In production, leave it out.
+// `allowNoIsolation` lets this example run where programs cannot be isolated. In production, leave it out.
 const options = { managers: [manager.address], token, share: [host], allowNoIsolation: true }
 const node = await openNode({ directory: join(directory, 'node'), ...options })
 

@@ -7,7 +7,7 @@ const manager = await openManager({ directory: join(directory, 'manager'), liste
 if (manager.secrets.list().length === 0) await manager.secrets.create({ name: 'api-key', value: 'correct horse' })
 
 const { token } = await manager.tokens.create({ role: 'worker' })
-// `allowNoIsolation` lets this example run on each machine. In production, leave it out.
+// `allowNoIsolation` lets this example run where programs cannot be isolated. In production, leave it out.
 const options = { managers: [manager.address], token, allowNoIsolation: true }
 const worker = await openNode({ directory: join(directory, 'worker'), ...options })
 worker.run(async (job) => {
