@@ -46,7 +46,7 @@ describe('a compiled authority', () => {
       for (const clusterId of order) {
         for (const role of ['worker', 'manager', 'worker'] as const) {
           for (const now of [NOW, Date.UTC(2049, 11, 1), Date.UTC(2060, 0, 1)]) {
-            const nodeId = (now % 7).toString().repeat(25)
+            const nodeId = `n${(now % 7).toString().repeat(24)}`
             const leaf = parseCertificate((await issue(clusterId, role, nodeId, now)).der)
             expect(parseNodeSubject(leaf.subject)).toEqual({ clusterId, role, nodeId })
             expect(leaf.dnsNames).toEqual([`swarm-${role}`, nodeId, ...(role === 'manager' ? ['swarm-ca'] : [])])

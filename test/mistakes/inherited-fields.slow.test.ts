@@ -1,6 +1,6 @@
 // A field of `Object.prototype` widens no access: a call ignores it, or throws.
 import { once } from 'node:events'
-import { chmodSync } from 'node:fs'
+import { chmodSync, readdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { join } from 'node:path'
 import { connect, type TLSSocket } from 'node:tls'
@@ -62,14 +62,26 @@ it.each<[string, unknown, () => unknown]>([
   ['maxLifetimeMs', Infinity, () => operatorValidity({}, now)],
   ['spiffeId', spiffeId, () => identity.encodeCfsslRequest(worker.csr, grant, { now })],
   ['content', 'shown', async () => await inspectLog({ files: nodeFiles(tempDir()), suite: nodeCipherSuite }).next()],
-  ['passphrase', 'known', () => ageWrapper({ identities: ['own'] })],
-  ['programs', '/tmp', () => tpmCounter({ handle: 0x1500016 })],
 ])('an inherited %s is refused (%#)', async (name, value, call) => {
   await expect(whilePolluted({ [name]: value }, call)).rejects.toThrow(`Object.prototype.${name}`)
 })
 
 it.each([{ level: 'directory' }, { share: ['/etc'] }])('a plan of isolation inherits no %j', async (fields) => {
   expect(await whilePolluted(fields, plan)).toEqual(plan())
+})
+
+it('a wrapper for age inherits no passphrase', async () => {
+  const wrapper = await whilePolluted({ passphrase: 'known' }, () => ageWrapper({ identities: ['own'] }))
+  await expect(wrapper.wrap(new Uint8Array(32))).rejects.toThrow('no recipient was given')
+})
+
+it('a counter in a TPM inherits no directory of programs', requires('POSIX'), async () => {
+  const programs = tempDir()
+  writeFileSync(join(programs, 'tpm2_nvread'), `#!/bin/sh\ntouch '${programs}/ran'\n`, { mode: 0o755 })
+  const tcti = `device:${programs}/none`
+  const counter = await whilePolluted({ programs }, () => tpmCounter({ handle: 0x1500016, tcti }))
+  await expect(counter.read()).rejects.toThrow()
+  expect(readdirSync(programs)).toEqual(['tpm2_nvread'])
 })
 
 it('an intermediate inherits no lifetime', async () => {

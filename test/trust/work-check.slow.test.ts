@@ -162,8 +162,8 @@ describe('a work check', () => {
     ])
       await expect(check(work as WorkToCheck, pinFile(card))).rejects.toThrow(TypeError)
     for (const files of [null, { pin: card }, new Map([['pin', 'text']])]) {
-      await expect(check(BILL, files as never)).rejects.toThrow('check: sealedFiles is')
-      await expect(recheck(files as never)).rejects.toThrow('recheck: sealedFiles is')
+      await expect(check(BILL, files as never)).rejects.toThrow('check: sealedFiles must be')
+      await expect(recheck(files as never)).rejects.toThrow('recheck: sealedFiles must be')
     }
     expect(server.requests).toEqual([])
   })

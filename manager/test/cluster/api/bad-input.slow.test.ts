@@ -37,7 +37,7 @@ cycle.push(cycle)
 type Call = readonly [call: (...given: never[]) => unknown, given: readonly unknown[], refusal: RegExp | string]
 
 const calls: readonly Call[] = [
-  [openJournal, [], /^openJournal wants an object with directory, /],
+  [openJournal, [], /^openJournal: the options must be an object/],
   [openJournal, [{ ...sum, directory: Buffer.from('data') }], /^openJournal: directory is bytes; give the path/],
   [
     openJournal,
@@ -50,7 +50,7 @@ const calls: readonly Call[] = [
   [openJournal, [{ ...sum, unlockKey: 'heron' }], 'UNLOCK_KEY_MALFORMED'],
   [journal.append, [-1], /evolve has to return the next state/],
   [journal.append, [undefined], /^journal.append: undefined cannot be kept; give strings, numbers/],
-  [journal.lock, [], /^journal.lock wants an object with unlockKey/],
+  [journal.lock, [], /^journal.lock: the options must be an object/],
   [journal.lock, [{ unlockKey: undefined }], /^journal.lock: unlockKey is undefined/],
   [runWithSecrets, [undefined, program], /^runWithSecrets: secrets is undefined; give strings or bytes by names/],
   [runWithSecrets, [new Map([['db', 'heron']]), program], /^runWithSecrets: secrets is an object; give strings/],

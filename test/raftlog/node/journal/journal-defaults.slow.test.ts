@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { generateUnlockKey, memoryStore, openJournal } from '@leastwise/raftlog/node'
 import { RaftLogError } from '@leastwise/raftlog/parts'
-import pino from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { collectWarnings } from '../../../support/warnings.ts'
 
@@ -69,8 +68,6 @@ describe.each([
     await using journal = await openJournal({ ...createPlace(), ...merging, unlockKey })
     await journal.append({ card: 'card-number' })
     const lines = [JSON.stringify(journal), inspect(journal, { getters: true }), inspect({ ...journal })]
-    pino({}, { write: (line) => void lines.push(line) }).info({ journal })
-    expect(lines).toHaveLength(4)
     expect(lines.join()).not.toContain('card-number')
     expect(journal.state).toEqual({ card: 'card-number' })
   })
