@@ -16,8 +16,11 @@ const newPassword = () => randomBytes(24).toString('base64url')
 
 const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
 const { token } = await manager.tokens.create({ role: 'worker' })
+// Under root, a program reaches a directory in /tmp or /var/tmp only if all of that is shared.
+const temporaryParents = ['/tmp', '/var/tmp'].filter((path) => place.startsWith(`${path}/`))
+const share = process.geteuid() === 0 ? [place, ...temporaryParents] : [place]
 // `allowNoIsolation` lets this example run where programs cannot be isolated. In production, leave it out.
-const options = { managers: [manager.address], token, share: [place], allowNoIsolation: true }
+const options = { managers: [manager.address], token, share, allowNoIsolation: true }
 const node = await openNode({ directory: join(directory, 'node'), ...options })
 
 // The client. Its pool stays, and each new connection has the password that is valid then.
