@@ -7,7 +7,6 @@ import * as raftlog from '@leastwise/raftlog/parts'
 import { tempDir } from '../support/temp-dir.ts'
 import { now, random, tamper } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
-import { optional } from './support/reasons.ts'
 
 function keyStore() {
   let stored: Uint8Array<ArrayBuffer> | null = null
@@ -52,6 +51,11 @@ async function writeLog() {
   const anchoring = { anchor: raftlog.memoryAnchor() }
   await (await createLog({ ...options, directory, anchoring })).close()
   cpSync(directory, former, { recursive: true })
+  const formerHead = await anchoring.anchor.read()
+  const formerAnchor = {
+    read: async () => await Promise.resolve(formerHead),
+    advance: async () => await Promise.resolve(),
+  }
   const log = await openLog({ ...options, directory, anchoring })
   await log.append([Buffer.from('an eviction')])
   const backup = await buffer(raftlog.createBackup(log, { ...names, wrapper, suite, random, now }))
@@ -59,6 +63,7 @@ async function writeLog() {
   return {
     options,
     anchoring,
+    formerAnchor,
     verifyBackup: async (given: object) => await raftlog.verifyBackup(Readable.from([backup]), { suite, ...given }),
     openFormer: async (given: typeof options) => {
       const copy = join(tempDir(), 'log')
@@ -75,14 +80,14 @@ for (const [what, change] of Object.entries({ key: { wrapper: newWrapper() }, cl
   })
 
 decision('openLog refuses a log that was rolled back', async () => {
-  const { options, anchoring, openFormer } = await writeLog()
+  const { options, anchoring, formerAnchor, openFormer } = await writeLog()
   return {
     bad: { anchoring },
-    good: { anchoring: undefined },
+    good: { anchoring: { anchor: formerAnchor } },
     run: async (given) => await openFormer({ ...options, ...given }),
     nested: ['anchoring'],
     foreign: anchoring,
-    accepts: optional('anchoring'),
+    accepts: { 'anchoring: omitted': 'optional' },
   }
 })
 
@@ -93,13 +98,13 @@ decision('quorumAnchor answers only with its quorum', {
     const down = { ...raftlog.memoryAnchor(), read: async () => await Promise.reject(new Error('down')) }
     await raftlog.quorumAnchor([raftlog.memoryAnchor(), raftlog.memoryAnchor(), down], options).read()
   },
-  accepts: optional('quorum'),
+  accepts: { 'quorum: omitted': 'optional' },
 })
 
 decision('verifyBackup refuses another backup than the noted one', async () => {
   const { verifyBackup } = await writeLog()
   const good = { digest: (await verifyBackup({})).digest }
-  return { bad: { digest: random.bytes(32) }, good, run: verifyBackup, accepts: optional('digest') }
+  return { bad: { digest: random.bytes(32) }, good, run: verifyBackup, accepts: { 'digest: omitted': 'optional' } }
 })
 
 decision('verifyBackup proves the content only with the right key', async () => {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { memoryStore, openCa } from '@leastwise/identity/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { warnOfExposedFiles } from '../../packages/secrets/src/node/isolation/exposed-files.ts'
+import { listBlocksToHide, warnOfExposedFiles } from '../../packages/secrets/src/node/isolation/exposed-files.ts'
 import { ANONYMOUS, send, V1 } from '../identity/blocks/protocol/support.ts'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
@@ -75,16 +75,21 @@ it("serveHttps refuses each join with the other tenant's tokens, and uses none o
   expect(await statusWith(formerRoot)).toBe(200)
 })
 
-it('a program that can reach the directory of an open block causes a warning', requires('POSIX'), async () => {
-  const [warnings, cwd] = [collectWarnings('LEASTWISE_SHARE'), realpathSync(tempDir())]
-  const directory = join(cwd, 'other')
-  await (await openCa({ directory: join(cwd, 'closed') })).close()
-  await using _ca = await openCa({ directory })
-  const ofKeys = () => warnings().filter((text) => text.includes('keys of another block'))
-  warnOfExposedFiles({ cwd, share: [], hide: [directory] }, false)
-  warnOfExposedFiles({ cwd: '/', share: [], hide: [] }, false)
-  warnOfExposedFiles({ cwd, share: [], hide: [] }, true)
-  expect(ofKeys()).toEqual([])
-  warnOfExposedFiles({ cwd, share: [], hide: [] }, false)
-  expect(ofKeys()).toEqual([expect.stringContaining(directory)])
-})
+it(
+  'the directory of an open block is hidden, and causes a warning if a program names it',
+  requires('POSIX'),
+  async () => {
+    const [warnings, cwd] = [collectWarnings('LEASTWISE_SHARE'), realpathSync(tempDir())]
+    const directory = join(cwd, 'other')
+    await (await openCa({ directory: join(cwd, 'closed') })).close()
+    await using _ca = await openCa({ directory })
+    const ofKeys = () => warnings().filter((text) => text.includes('keys of another block'))
+    warnOfExposedFiles({ cwd, share: [], hide: [directory] }, false)
+    warnOfExposedFiles({ cwd: '/', share: [], hide: [] }, false)
+    warnOfExposedFiles({ cwd, share: [], hide: [] }, true)
+    warnOfExposedFiles({ cwd, share: [], hide: [] }, false)
+    expect([ofKeys(), listBlocksToHide([cwd], [])]).toEqual([[], [directory]])
+    warnOfExposedFiles({ cwd, share: [directory], hide: [] }, false)
+    expect(ofKeys()).toEqual([expect.stringContaining(directory)])
+  },
+)

@@ -116,7 +116,7 @@ entry(
   },
   {
     reused: { '*.snapshot result': 'readOnly' },
-    logged: { '*.entries result, *.snapshot result.data': 'asked', 'openRaftStorage result': 'content' },
+    logged: { '*.entries result, *.snapshot result.data': 'asked' },
   },
 )
 

@@ -27,9 +27,9 @@ export interface Decision<Input> {
 /** Returns the expected outcome of each accepted mistake. */
 const outcomesOf = (accepts: Accepted): Record<string, string> =>
   Object.fromEntries(
-    Object.entries(accepts).flatMap(([key, reason]) => {
+    Object.entries(accepts).flatMap(([key]) => {
       const [field = '', mistakes = ''] = key.split(': ')
-      return mistakes.split(', ').map((mistake) => [`${field}: ${mistake}`, reason === 'warns' ? 'warns' : 'accepts'])
+      return mistakes.split(', ').map((mistake) => [`${field}: ${mistake}`, 'accepts'])
     }),
   )
 

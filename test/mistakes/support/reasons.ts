@@ -1,10 +1,8 @@
 // Why a mistake may still be accepted. `docs/reference/mistakes.md` tells users about each of these.
 
 export const REASONS = {
-  warns: 'A correct program may look the same, so the call warns with LEASTWISE_UNCHECKED.',
   optional: 'The field is optional, and its absence has a documented meaning.',
-  misspelt:
-    'A pure call ignores unknown fields, so that a host can spread its ports. TypeScript checks only a literal.',
+  misspelt: 'The field belongs to data, such as an event, which may have further fields.',
   droppedNull: 'Null means no limit, and some stores drop a null.',
   seconds: 'A time in seconds is a valid time in milliseconds, in January 1970.',
   otherValue: 'The wrong value is valid too, and means something else.',
@@ -33,7 +31,6 @@ export const EXCEPTIONS = {
   signed: 'All followers get the same signed bytes, to save memory. A receiver refuses changed bytes.',
   readOnly: 'A Raft storage returns the snapshot that it holds, as its manual says. It can have a gigabyte.',
   owned: 'The call takes these bytes over, and wipes them when it is done with them.',
-  content: 'JSON shows the decrypted content of a storage, which programs read today. The manual warns of that.',
   handedOn: 'An authorizer gets the peer that the call then returns, so it can add fields. Later checks use a copy.',
   prepares: 'The entry itself awaits something, and makes the call only then.',
   inner: 'The runtime quotes a field of a state. Only our own calls fill in that field, and never with text.',

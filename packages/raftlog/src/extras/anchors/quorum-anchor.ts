@@ -1,4 +1,4 @@
-import { copyArgument, optional, readOptions } from '@leastwise/base'
+import { copyArgument, limit, readOptions } from '@leastwise/base'
 import type { AnchorHead } from '../../anchor/anchor-head.ts'
 import type { RollbackAnchor } from '../../anchor/rollback-anchor.ts'
 import { RaftLogError } from '../../errors.ts'
@@ -58,7 +58,7 @@ const hasCode = (error: unknown, code: string): boolean => error instanceof Raft
 export function quorumAnchor(anchors: readonly RollbackAnchor[], options: QuorumAnchorOptions = {}): RollbackAnchor {
   const all = [...anchors]
   const { quorum = Math.floor(all.length / 2) + 1 } = readOptions('quorumAnchor', options, {
-    quorum: optional(ANY_NUMBER),
+    quorum: limit(ANY_NUMBER),
   })
   if (all.length === 0 || all.length > MAX_ANCHORS) throw new RangeError(`anchors must be 1 to ${MAX_ANCHORS}`)
   if (!(Number.isInteger(quorum) && 2 * quorum > all.length && quorum <= all.length)) {
