@@ -93,7 +93,8 @@ entry(
     await raftlog.verifyBackup(raftlog.readBackupFile(path), { suite, wrapper, digest })
     await raftlog.verifyBackup(Readable.from(await collect(raftlog.createBackup(log, options))), { suite })
     await raftlog.restoreLog(raftlog.readBackupFile(path), { ...newPlace(), backupWrapper: wrapper, digest })
-    const parts = { ...newPlace(), suite, random, files: filesIn(), cache: newCache(), turn: nextTurn }
+    const { directory: _, ...place } = newPlace()
+    const parts = { ...place, suite, random, files: filesIn(), cache: newCache(), turn: nextTurn }
     await raftlog.restoreBackup(raftlog.readBackupFile(path), { wrapper, digest, log: parts })
   },
   { logged: { 'restore* result.companions': 'asked' } },

@@ -71,7 +71,7 @@ entry(
     amounts.pop()
     expect(await sum).toBe(3)
   },
-  { reused: { 'openJournal.commit 0': 'compared' } },
+  { reused: { 'openJournal.commit 0, openJournal 0.decide 1': 'compared' } },
 )
 
 entry('evolve appends while the journal closes', async ({ raftlog }) => {

@@ -6,6 +6,7 @@
 import { existsSync, lstatSync, readdirSync, rmdirSync } from 'node:fs'
 import { TEMPORARY_DIRECTORIES } from '../isolation/temporary-directories.ts'
 import type { TaskUser } from '../isolation/view.ts'
+import { startKeeper } from '../processes/process-watch.ts'
 import { startTaskUntil } from '../processes/start-task.ts'
 import { PROGRAM_DIRECTORIES } from '../system-programs.ts'
 
@@ -50,6 +51,16 @@ async function runAs(user: TaskUser | undefined, command: string, args: readonly
 /** The removal begins at each holder, so it also spares a volume that is mounted on the home itself. */
 export async function emptyHolders(holders: readonly string[], user: TaskUser | undefined): Promise<void> {
   await runAs(user, 'sh', ['-c', REMOVE_SCRIPT, 'sh', ...holders])
+}
+
+/**
+ * Starts a shell that removes a holder of the worker's own user if this process is killed. Returns a function that ends
+ * the shell.
+ */
+export function removeAfterExit(sh: string, holder: string): () => void {
+  const script = `trap '' HUP INT TERM\nread -r over && exit 0\n${REMOVE_SCRIPT}`
+  const keeper = startKeeper(sh, ['-c', script, 'sh', holder])
+  return () => void keeper.stdin?.end('\n')
 }
 
 /** Once a holder is gone, any user can put a link or a directory at its path. */
