@@ -3,8 +3,12 @@ import { readOptions } from '../../../packages/base/src/arguments/read-options.t
 import { limit, optional, STRING, WHOLE_NUMBER } from '../../../packages/base/src/arguments/rules.ts'
 
 const RULES = { name: STRING, count: optional(WHOLE_NUMBER), zone: limit(STRING) }
-type Options = { name: string; count?: number; zone?: string }
-const read = (options: object) => readOptions('call', options as Options, RULES, ['now'])
+interface Options {
+  name: string
+  count?: number
+  zone?: string
+}
+const read = (options: unknown) => readOptions('call', options as Options, RULES, ['now'])
 
 describe('readOptions', () => {
   afterEach(() => {
@@ -41,11 +45,12 @@ describe('readOptions', () => {
 
   it('takes the options that a class or another object supplies', () => {
     class Settings {
+      name = 'a'
       get zone() {
-        return 'pay'
+        return this.name.repeat(2)
       }
     }
-    expect(read(Object.assign(new Settings(), { name: 'a' })).zone).toBe('pay')
+    expect(read(new Settings()).zone).toBe('aa')
     expect(read(Object.create({ name: 'a' })).name).toBe('a')
   })
 

@@ -79,6 +79,12 @@ function framesOfReplacement(commit: Commit, storedState: HardState | null): Fir
   return { state: storedState, commit }
 }
 
+async function writeEndFrame(file: SealedFile, { index, term }: Position): Promise<void> {
+  await file.write({ type: FRAME_TYPE.end, count: 0, index: index + 1n, term }, new Uint8Array(0))
+  const isFlushedByCut = await file.cutAhead()
+  if (!isFlushedByCut) await file.sync()
+}
+
 export function segmentWriter(
   log: LogContext,
   start: SegmentsStart,
@@ -169,10 +175,7 @@ export function segmentWriter(
     },
     end: async () => {
       if (active === null) return
-      const { index, term } = terms.last()
-      await active.write({ type: FRAME_TYPE.end, count: 0, index: index + 1n, term }, new Uint8Array(0))
-      const isFlushedByCut = await active.cutAhead()
-      if (!isFlushedByCut) await active.sync()
+      await writeEndFrame(active, terms.last())
       lastTag = active.tag()
       // Only the last segment may lack its end. No entry depends on the new one, so a full disk is no failure here.
       const hasContent = !isBlank || state !== null

@@ -160,7 +160,7 @@ it.each([
 ])('the placeholder for hidden properties prints no key of a server of %s, also after a renewal', (_, create) => {
   // A key as text does not hide itself.
   const { key, cert } = secureContextOptions(node)
-  const options = { key: String(key), cert }
+  const options = { key: (key as Buffer).toString(), cert }
   const server = create(options)
   expect(format('%o', server)).toContain('PRIVATE KEY')
   hideKeyOf(server)

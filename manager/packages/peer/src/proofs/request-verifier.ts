@@ -134,6 +134,13 @@ function refuseIfEvicted(check: () => void): void {
   }
 }
 
+type PeerOfSettings = NonNullable<Parameters<RequestVerifier['peerOf']>[1]>
+
+function readPeerOfArguments(options: PeerOfSettings | undefined, surplus: readonly unknown[]): PeerOfSettings {
+  checkNoSurplusArgument('http.peerOf', surplus)
+  return options === undefined ? {} : validatePeerOfOptions(copyArgument(options))
+}
+
 export function createRequestVerifier(options: RequestVerifierOptions): InternalRequestVerifier {
   const { clock, catchUp, lastUse, announce } = options
   const over = createSharedAbortController()
@@ -211,8 +218,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
   }
 
   const peerOf: RequestVerifier['peerOf'] = async (given, passed, ...surplus: readonly unknown[]) => {
-    checkNoSurplusArgument('http.peerOf', surplus)
-    const settings = passed === undefined ? {} : validatePeerOfOptions(copyArgument(passed))
+    const settings = readPeerOfArguments(passed, surplus)
     const { onRefused, origin } = settings
     const origins = origin === undefined ? options.origins : parseOrigins('http.peerOf', origin)
     const request = toIncomingRequest(given)
