@@ -134,9 +134,7 @@ function refuseIfEvicted(check: () => void): void {
   }
 }
 
-type PeerOfSettings = NonNullable<Parameters<RequestVerifier['peerOf']>[1]>
-
-function readPeerOfArguments(options: PeerOfSettings | undefined, surplus: readonly unknown[]): PeerOfSettings {
+function readPeerOfArguments(options: PeerOfOptions | undefined, surplus: readonly unknown[]): PeerOfOptions {
   checkNoSurplusArgument('http.peerOf', surplus)
   return options === undefined ? {} : validatePeerOfOptions(copyArgument(options))
 }
