@@ -65,6 +65,11 @@ const CASES: readonly (readonly [string, () => unknown, string])[] = [
   ['a date as the time of issuing', () => issue({}, { now: new Date(now) }), 'now'],
   ['an object as a request', () => identity.issueCertificate(authority, wrong({}), grant, needs), 'csr'],
   ['an unknown role for cfssl', () => identity.encodeCfsslRequest(csr, wrong({ ...grant, role: 1 }), needs), 'role'],
+  [
+    'a zone with upper-case letters for a new member',
+    () => first(identity.membership, { ...admit, zone: 'Pay' }),
+    'zone',
+  ],
   ['a name as an operator id', () => issueOperator({ operatorId: 'root' }), 'operatorId'],
   ['text as the lifetime of an operator', () => issueOperator({ lifetimeMs: '3600000' }), 'lifetimeMs'],
   [

@@ -16,6 +16,7 @@ import {
   parseCsr,
 } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import { encodeOperatorRequest } from '../../../packages/identity/src/external/cfssl-request.ts'
 import { createCrossSignCsr } from '../../../packages/identity/src/external/external-authority.ts'
 import { testClusterId, testNodeId } from '../../support/test-authority.ts'
 import { answerOf, askedOf, DAY_MS, fakeRoot, grantOf, NOW, rsaSigner } from '../support/external-support.ts'
@@ -128,6 +129,12 @@ describe('a request to cfssl', () => {
     const csr = await createCsr(createNodeKey())
     const grant = grantOf({ lifetimeMs: MIN_LIFETIME_MS - 1 })
     expect(() => encodeCfsslRequest(csr, grant, { now: NOW })).toThrowCode('LIFETIME_TOO_SHORT')
+  })
+
+  it.each(['clusterId', 'operatorId'])('is not made for an operator with a name as its %s', async (field) => {
+    const csr = await createCsr(createNodeKey())
+    const grant = { clusterId: testClusterId(1), operatorId: testNodeId(1), [field]: 'shop' }
+    expect(() => encodeOperatorRequest(csr, grant, { now: NOW })).toThrow(`${field} must be`)
   })
 
   it('to cross-sign a root contains its name, its constraints and the profile for CAs', async () => {

@@ -117,6 +117,13 @@ describe('a change of role', () => {
     expect(nodeOf(apply(demoted, { ...record, roleEpoch: 1 }), b)?.status).toBe('issued')
   })
 
+  it('records only one certificate for the request of the new epoch', () => {
+    const renewing = apply(setRole(two, b, 'worker'), { type: 'renew', nodeId: b, csr: 'new', publicKeyHash: 'new' })
+    const record = { type: 'record-certificate', nodeId: b, csr: 'new', notAfter: NOW + DAY_MS, roleEpoch: 1 } as const
+    const issued = apply(renewing, { ...record, certificate: 'first', serial: 'bb02' })
+    expect(() => apply(issued, { ...record, certificate: 'second', serial: 'bb03' })).toThrowCode('CSR_SUPERSEDED')
+  })
+
   it('cannot demote the last manager, which cannot be evicted either', () => {
     const one = setRole(two, b, 'worker')
     const last = { type: 'set-role', nodeId: a, role: 'worker', now: NOW } as const

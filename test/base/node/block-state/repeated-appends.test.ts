@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
 import { openBlock } from '../../../../packages/base/src/node/block/open-block.ts'
 import { parseRecord } from '../../../../packages/base/src/node/block-state/parse-record.ts'
+import { PART_BYTES } from '../../../../packages/base/src/node/block-state/part-format.ts'
 import { openRecord, tagOfTrimmed } from '../../../../packages/base/src/node/block-state/store-records.ts'
 import { IN_PARTS, openTable, spiedStore, type Table } from './support.ts'
 
@@ -30,7 +31,7 @@ describe.each([
         return await real.append(...given)
       })
     }
-    return { slow, other, onEvent, writeMany, refuseNext }
+    return { store, slow, other, onEvent, writeMany, refuseNext }
   }
 
   it.each([
@@ -68,6 +69,18 @@ describe.each([
     expect(await slow.commit(addOne)).toHaveProperty('sum', '2')
   })
 
+  it('decides again on the newer state if the record was only a fence', async () => {
+    const { store, slow, other, writeMany, refuseNext } = await setUp()
+    store.append.mockRejectedValueOnce(new Error('timeout'))
+    await expect(slow.commit(addOne)).rejects.toThrowCode('STORE_FAILED')
+    refuseNext(false, async () => {
+      await writeMany(70)
+      await other.remove('none')
+    })
+    await slow.commit((table) => ('other' in table ? [['other', null]] : []))
+    expect(await other.sync()).toEqual({})
+  })
+
   it('does not stop a first start', async () => {
     const { store, real } = spiedStore()
     store.append.mockImplementationOnce(async (...given) => {
@@ -78,6 +91,22 @@ describe.each([
     })
     expect((await openTable({ store }, rules)).keys()).toEqual(['kept'])
   })
+})
+
+it('a large record is not written again if its append has thrown, and its index is trimmed', async () => {
+  const { store, real } = spiedStore()
+  const slow = await openTable({ store })
+  const other = await openTable({ store: real })
+  store.append.mockImplementationOnce(async (...given) => {
+    await real.append(...given)
+    await other.remove('large')
+    for (let done = 0; done < 70; done += 1) await other.set('other')
+    await other.remove('other')
+    throw new Error('timeout')
+  })
+  const commit = slow.commit((table) => [...addOne(table), ['large', 'x'.repeat(PART_BYTES)]])
+  await expect(commit).rejects.toThrowCode('STORE_FAILED')
+  expect(await other.sync()).toEqual({ sum: '1' })
 })
 
 it('the stored sample of a snapshot lists the tags of the records before it', async () => {
