@@ -108,17 +108,17 @@ const MIN_MEASURED = 10
  * Computes the forecast or the progress of a root rotation: how many nodes are affected, how long it will take, and
  * what delays it. It changes nothing.
  */
-export function planRotation(state: FoundedAuthority, given: PlanOptions): RotationPlan {
-  const options = readPureOptions('planRotation', given, PLAN_OPTIONS)
-  const { members, now } = options
+export function planRotation(state: FoundedAuthority, options: PlanOptions): RotationPlan {
+  const checked = readPureOptions('planRotation', options, PLAN_OPTIONS)
+  const { members, now } = checked
   const { rotation } = state
-  const policy = rotation?.policy ?? options.policy ?? DEFAULT_ROTATION_POLICY
+  const policy = rotation?.policy ?? checked.policy ?? DEFAULT_ROTATION_POLICY
   const stragglers = stragglersOf(state, members, now)
   const asking = rotation !== null && asksNodes(rotation)
   const over = rotation?.phase === 'finishing'
   const remaining = asking ? stragglers.length : over ? 0 : members.length
   const window = asking ? rotation.window : policy.startWindow
-  const perMs = paceOf(state, window, options)
+  const perMs = paceOf(state, window, checked)
   // A member that has not renewed and is unreachable always has the reason `offline`.
   const dead = asking ? stragglers.filter(({ reason }) => reason === 'offline') : over ? [] : members.filter(isAway)
   return {
@@ -134,7 +134,7 @@ export function planRotation(state: FoundedAuthority, given: PlanOptions): Rotat
       state,
       policy,
       dead.map(({ nodeId }) => nodeId),
-      options,
+      checked,
     ),
     abort: rotation?.hasReissued !== true ? 'free' : over ? 'too-late' : 'reverts',
   }
