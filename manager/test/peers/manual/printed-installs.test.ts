@@ -27,7 +27,7 @@ describePeer('the installation', lacksPackage(), () => {
   it.each([
     ['README.md', 'leastwise'],
     ['docs/blocks/one-package.md', '@leastwise/secrets'],
-    ['docs/manager/guides/tutorial.md', 'leastwise'],
+    ['docs/manager/tutorial.md', 'leastwise'],
     ['docs/manager/guides/web-frameworks.md', 'leastwise'],
     ['docs/manager/operations/docker.md', 'leastwise'],
     ['docs/operations/upgrades.md', 'leastwise'],
