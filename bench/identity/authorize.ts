@@ -2,9 +2,10 @@ import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer, type TLSSocket } from 'node:tls'
+import { inCluster, parseNodeSubject } from '@leastwise/identity/internal'
+import { createDecisionCache } from '@leastwise/identity/node/internal'
 import {
   clientContextOptions,
-  createDecisionCache,
   createNodeKey,
   exportPrivateKey,
   openSigner,
@@ -21,12 +22,10 @@ import {
   allowRoles,
   type Certificate,
   createCsr,
-  inCluster,
   issueCertificate,
   openAuthority,
   type PeerIdentity,
   parseCertificate,
-  parseNodeSubject,
 } from '@leastwise/identity/parts'
 import { type Contestant, race, type Standing, summarize } from '../harness.ts'
 import { type Area, ratioRow, type ValueRow } from '../row.ts'

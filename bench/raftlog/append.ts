@@ -2,16 +2,17 @@
 import { randomBytes } from 'node:crypto'
 import { closeSync, fdatasyncSync, ftruncateSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
+import { createSealedLog } from '@leastwise/raftlog/internal'
+import { dataKeyCache } from '@leastwise/raftlog/node/internal'
 import {
   createLog,
-  dataKeyCache,
   fileKeyStore,
   nodeCipherSuite,
   nodeFiles,
   systemClock,
   systemRandom,
 } from '@leastwise/raftlog/node/parts'
-import { type CipherSuite, clearWrapper, createSealedLog, type SealedLog } from '@leastwise/raftlog/parts'
+import { type CipherSuite, clearWrapper, type SealedLog } from '@leastwise/raftlog/parts'
 import { diskDirectory } from '../disk-directory.ts'
 import { type Contestant, type Effort, race, type Standing } from '../harness.ts'
 import { type Area, type Row, ratioRow } from '../row.ts'

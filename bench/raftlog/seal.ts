@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
+import { FRAME_TYPE } from '@leastwise/raftlog/internal'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import { FRAME_TYPE, type FrameContext, sealFrame } from '@leastwise/raftlog/parts'
+import { type FrameContext, sealFrame } from '@leastwise/raftlog/parts'
 import nacl from 'tweetnacl'
 import { type Contestant, race, type Standing } from '../harness.ts'
 import { type Area, ratioRow } from '../row.ts'

@@ -10,6 +10,16 @@ import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import * as tokens from '@leastwise/tokens/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
+import { secureContextOptions } from '../../packages/identity/src/node/tls/tls-options.ts'
+import { member } from '../../packages/identity/src/verifying/authorizer.ts'
+import { decodeHeader } from '../../packages/raftlog/src/format/file-header.ts'
+import { decodeKeyring } from '../../packages/raftlog/src/keys/keyring.ts'
+import { restrict } from '../../packages/secrets/src/delivery/reader.ts'
+import { parseMountInfo, parseSwaps } from '../../packages/secrets/src/linux/proc-text.ts'
+import { checkTarget, parseReference } from '../../packages/secrets/src/reference.ts'
+import { parseSecretName } from '../../packages/secrets/src/secret-name.ts'
+import { parseId } from '../../packages/tokens/src/id.ts'
 import { utf8 } from '../raftlog/support/log-support.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { testCluster } from '../support/test-authority.ts'
@@ -67,31 +77,31 @@ describe('the search itself', () => {
 const TEXT_PARSERS: readonly TextParser[] = [
   ['parseJoinToken', goodToken, tokens.parseJoinToken],
   ['parseUnlockKey', tokens.formatUnlockKey(tokens.createUnlockKey(systemRandom)), tokens.parseUnlockKey],
-  ['parseId', 'a'.repeat(25), tokens.parseId],
+  ['parseId', 'a'.repeat(25), parseId],
   ['parseNodeId', node.nodeId, identity.parseNodeId],
   ['parseClusterId', cluster.clusterId, identity.parseClusterId],
   ['parseCertificate', node.certificate.pem, identity.parseCertificate],
   ['parseCertificateChain', node.certificateChain, identity.parseCertificateChain],
   ['parseTrustBundle', node.trustBundle, identity.parseTrustBundle],
   ['parseCsr', csrPem, identity.parseCsr],
-  ['parseSecretName', 'db-password', secrets.parseSecretName],
-  ['parseReference', 'source=db,target=file,uid=1,gid=2,mode=0400', secrets.parseReference],
-  ['checkTarget', 'file', secrets.checkTarget],
-  ['parseMountInfo', '22 1 8:1 / / rw - ext4 /dev/sda rw\n', secrets.parseMountInfo],
-  ['parseSwaps', 'Filename\tType\tSize\tUsed\tPriority\n/dev/x partition 1 0 -2\n', secrets.parseSwaps],
+  ['parseSecretName', 'db-password', parseSecretName],
+  ['parseReference', 'source=db,target=file,uid=1,gid=2,mode=0400', parseReference],
+  ['checkTarget', 'file', checkTarget],
+  ['parseMountInfo', '22 1 8:1 / / rw - ext4 /dev/sda rw\n', parseMountInfo],
+  ['parseSwaps', 'Filename\tType\tSize\tUsed\tPriority\n/dev/x partition 1 0 -2\n', parseSwaps],
 ]
 const BYTE_PARSERS: readonly (readonly [name: string, good: Uint8Array, parse: (bytes: Uint8Array) => unknown])[] = [
   ['parseCertificate', node.certificate.der, identity.parseCertificate],
   ['parseCsr', node.csr.der, identity.parseCsr],
   ['openSigner', node.privateKey, identityNode.openSigner],
-  ['decodeKeyring', marked(60), raftlog.decodeKeyring],
-  ['decodeHeader', marked(120), (bytes) => raftlog.decodeHeader(bytes, 'file', raftlogNode.nodeCipherSuite)],
+  ['decodeKeyring', marked(60), decodeKeyring],
+  ['decodeHeader', marked(120), (bytes) => decodeHeader(bytes, 'file', raftlogNode.nodeCipherSuite)],
   ['unlockKeyWrapper', marked(31), (bytes) => raftlog.unlockKeyWrapper(bytes.subarray(0, 31), systemRandom)],
   [
     'the journal of TLS',
     marked(60),
     (bytes) =>
-      identityNode.secureContextOptions({
+      secureContextOptions({
         privateKey: bytes,
         certificateChain: pemOf(bytes),
         trustBundle: pemOf(bytes),
@@ -243,16 +253,16 @@ describe('what a node keeps', () => {
       companion: { ring: marked(40) },
     }
     await refusedInSilence(async () => {
-      await file.save({ ...content, privateKey: marked(120) }, identityNode.clearWrapper)
+      await file.save({ ...content, privateKey: marked(120) }, clearWrapper)
     })
     await refusedInSilence(async () => {
-      await file.save({ ...content, privateKey: other.privateKey }, identityNode.clearWrapper)
+      await file.save({ ...content, privateKey: other.privateKey }, clearWrapper)
     })
     const wrapper = raftlog.unlockKeyWrapper(marked(32), systemRandom)
     await file.save(content, wrapper)
     const wrong = raftlog.unlockKeyWrapper(marked(33).subarray(1), systemRandom)
     await refusedInSilence(async () => await file.load(wrong))
-    await refusedInSilence(async () => await file.load(identityNode.clearWrapper))
+    await refusedInSilence(async () => await file.load(clearWrapper))
     const bytes = readFileSync(path)
     for (let at = 0; at < bytes.length; at += Math.ceil(bytes.length / 60)) {
       const damaged = Buffer.from(bytes)
@@ -349,7 +359,7 @@ describe('what a node keeps', () => {
     const { signal } = new AbortController()
     await refusedInSilence(async () => await hold.reader('t1').read(MARK, { signal }))
     await refusedInSilence(async () => await hold.reader(MARK).read('s1', { signal }))
-    await refusedInSilence(async () => await secrets.restrict(hold.reader('t1'), []).read('s1', { signal }))
+    await refusedInSilence(async () => await restrict(hold.reader('t1'), []).read('s1', { signal }))
 
     const reference = { secretId: 's1', target: 'file', uid: null, gid: null, mode: 0o400 }
     const mount = secrets.memoryMount({ capacityBytes: 10 })
@@ -398,7 +408,7 @@ describe('what goes over the wire', () => {
   it('a caller is refused without a word of who it claims to be', async () => {
     const peer = { nodeId: MARK, clusterId: MARK, role: 'worker', serial: MARK } as never
     await refusedInSilence(() => {
-      identity.member(() => identity.membership.initial)(peer)
+      member(() => identity.membership.initial)(peer)
     })
     await refusedInSilence(() => {
       identity.allowRoles('manager')(peer)

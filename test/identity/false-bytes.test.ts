@@ -2,6 +2,7 @@ import { createNodeKey, systemPorts } from '@leastwise/identity/node'
 import * as identity from '@leastwise/identity/parts'
 import { mintJoinToken, parseJoinToken, redeemJoinToken, tokenRegistry, verifyTrustBundle } from '@leastwise/tokens'
 import { expect, it } from 'vitest'
+import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
 import { heldOf, recoveryScene } from './support/recovery-support.ts'
 
 const bufferOf = (bytes: Uint8Array) => Uint8Array.from(bytes).buffer
@@ -72,6 +73,6 @@ it("a node does not recover another one with a false Buffer of that node's key",
 it('an eviction list that only states a length is not copied', async () => {
   const trust = { ...ports, roots: [root], clusterId: identity.parseClusterId('c'.repeat(25)) }
   await expect(
-    identity.verifyEvictionList({ length: 2 ** 53 } as never, { ...trust, view: identity.noEvictions }),
+    verifyEvictionList({ length: 2 ** 53 } as never, { ...trust, view: identity.noEvictions }),
   ).rejects.toThrowCode('EVICTION_LIST_MALFORMED')
 })

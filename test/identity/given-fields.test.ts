@@ -3,6 +3,7 @@ import { createNodeKey, systemPorts } from '@leastwise/identity/node'
 import * as identity from '@leastwise/identity/parts'
 import { mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
+import { CLIENT_AUTH } from '../../packages/identity/src/certificate/extensions.ts'
 
 const ports = { ...systemPorts, now: Date.now() }
 const signer = createNodeKey()
@@ -102,7 +103,7 @@ describe('redeemJoinToken with a used token', () => {
 })
 
 it('refuses a certificate object with an extension that its bytes lack', async () => {
-  const certificate = { ...root, extKeyUsage: [identity.CLIENT_AUTH] }
+  const certificate = { ...root, extKeyUsage: [CLIENT_AUTH] }
   await expect(identity.openAuthority({ certificate, signer }, ports)).rejects.toThrowCode('CERTIFICATE_MALFORMED')
 })
 

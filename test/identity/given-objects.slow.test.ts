@@ -5,7 +5,27 @@ import * as identity from '@leastwise/identity/parts'
 import { toPkcs10 } from '@leastwise/identity/x509'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
+import { CLIENT_AUTH } from '../../packages/identity/src/certificate/extensions.ts'
+import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
+import { encodeCfsslRequest, encodeCrossSignRequest } from '../../packages/identity/src/external/cfssl-request.ts'
+import { localAuthority } from '../../packages/identity/src/external/signing-authority.ts'
+import { verifyCrossSigned } from '../../packages/identity/src/external/verify-cross-signed.ts'
+import { verifyIssued } from '../../packages/identity/src/external/verify-issued.ts'
+import { observePresented } from '../../packages/identity/src/extras/phased-rotation/observe.ts'
+import { selfIssuedBridges } from '../../packages/identity/src/extras/phased-rotation/self-issued-bridges.ts'
+import {
+  signRecovery,
+  verifyRecovery,
+} from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
+import { formatSpiffeBundle } from '../../packages/identity/src/extras/spiffe/bundle.ts'
+import { federationEvents } from '../../packages/identity/src/extras/spiffe/federation.ts'
+import { verifySvidSync } from '../../packages/identity/src/extras/spiffe/verify-svid.ts'
+import { managerOfIntermediate } from '../../packages/identity/src/intermediate/intermediate-manager.ts'
 import { presentedChain } from '../../packages/identity/src/node/tls/peer-of.ts'
+import { issueOperatorCertificate } from '../../packages/identity/src/operator/issue-operator.ts'
+import { crossSignRoot } from '../../packages/identity/src/rotation/cross-sign.ts'
+import { rootIdOf } from '../../packages/identity/src/rotation/root-id.ts'
+import { verifyPathSync } from '../../packages/identity/src/verifying/verify-path.ts'
 import { callsWithObjects } from './support/object-parameters.ts'
 
 type Call<Given> = (given: Given) => unknown
@@ -33,17 +53,17 @@ const grant = { clusterId, nodeId, role: 'worker', lifetimeMs: HOUR_MS, spiffeId
 const operatorGrant = { clusterId, operatorId: 'o'.repeat(25) } as identity.OperatorGrant
 const leaf = await identity.issueCertificate(ca, csr, grant, drawing)
 const manager = await identity.issueCertificate(ca, otherCsr, { ...grant, role: 'manager' }, drawing)
-const operator = await identity.issueOperatorCertificate(ca, csr, operatorGrant, drawing)
+const operator = await issueOperatorCertificate(ca, csr, operatorGrant, drawing)
 const intermediate = await identity.issueIntermediate(ca, await identity.createCsr(issuingKey), { manager }, drawing)
 const lowerCa = await identity.openAuthority({ certificate: intermediate, signer: issuingKey }, ports)
 const lowerGrant = { clusterId, nodeId, role: 'worker', lifetimeMs: HOUR_MS, zone: identity.parseZone('web') } as const
 const lower = await identity.issueCertificate(lowerCa, csr, lowerGrant, drawing)
 const crossSign = (given: identity.Certificate) =>
-  identity.crossSignRoot({ ...ports, root: given, issuer: root, signer, serial: ports.random.bytes(20) })
+  crossSignRoot({ ...ports, root: given, issuer: root, signer, serial: ports.random.bytes(20) })
 const crossSigned = await crossSign(nextRoot)
 const trust = { ...ports, roots: [root], clusterId }
 const statement = { clusterId, nodeId, serial: leaf.serial, challenge: new Uint8Array(40) }
-const proof = await identity.signRecovery({ ...statement, csr }, { ...ports, signer: key })
+const proof = await signRecovery({ ...statement, csr }, { ...ports, signer: key })
 const asking = { now, signal: new AbortController().signal }
 const block = await openCa({ store: memoryStore() })
 afterAll(() => block.close())
@@ -62,41 +82,41 @@ const REQUEST_CALLS: Record<string, Call<identity.Csr>> = {
   issueHostCertificate: (given) =>
     identity.issueHostCertificate(ca, given, { hosts: ['db'], lifetimeMs: HOUR_MS }, ports),
   issueSvid: (given) => identity.issueSvid(ca, given, { spiffeId, commonName: 'db', lifetimeMs: HOUR_MS }, ports),
-  issueOperatorCertificate: (given) => identity.issueOperatorCertificate(ca, given, operatorGrant, ports),
+  issueOperatorCertificate: (given) => issueOperatorCertificate(ca, given, operatorGrant, ports),
   issueIntermediate: (given) => identity.issueIntermediate(ca, given, { manager }, ports),
-  encodeCfsslRequest: (given) => identity.encodeCfsslRequest(given, grant, { now }),
-  'SigningAuthority.issue': (given) => identity.localAuthority(ca, ports).issue(given, grant, asking),
+  encodeCfsslRequest: (given) => encodeCfsslRequest(given, grant, { now }),
+  'SigningAuthority.issue': (given) => localAuthority(ca, ports).issue(given, grant, asking),
   'ExternalAuthority.issue': (given) => externalCa(leaf).issue(given, grant, asking),
   'ExternalAuthority.issueOperator': (given) => externalCa(operator).issueOperator(given, operatorGrant, asking),
-  verifyRecovery: (given) => identity.verifyRecovery({ ...statement, csr: given }, proof, { ...ports, key: leaf }),
+  verifyRecovery: (given) => verifyRecovery({ ...statement, csr: given }, proof, { ...ports, key: leaf }),
   'OpenCa.renew': (given) => keyOf(block.renew(given, () => ({ nodeId, role: 'worker' }))),
   'OpenCa.sign': (given) => keyOf(block.sign(given, { nodeId, role: 'worker' })),
   'OpenCa.signHost': (given) => keyOf(block.signHost(given, { hosts: ['db'] })),
 }
 
-const purposes = [identity.CLIENT_AUTH]
+const purposes = [CLIENT_AUTH]
 const bundle = identity.parseTrustBundle(root.pem)
 const CERTIFICATE_CALLS: Record<string, readonly [identity.Certificate, Call<identity.Certificate>]> = {
   verifyPeer: [leaf, (given) => identity.verifyPeer([given], trust)],
   'verifyPeer for an intermediate': [intermediate, (given) => identity.verifyPeer([lower, given], trust)],
   'verifyPeer for an appended root': [root, (given) => identity.verifyPeer([leaf, given], trust)],
-  verifyPathSync: [leaf, (given) => identity.verifyPathSync([given], { ...ports, roots: [root], purposes })],
-  verifySvidSync: [leaf, (given) => identity.verifySvidSync([given], { ...ports, domains: { rootsOf: () => [root] } })],
+  verifyPathSync: [leaf, (given) => verifyPathSync([given], { ...ports, roots: [root], purposes })],
+  verifySvidSync: [leaf, (given) => verifySvidSync([given], { ...ports, domains: { rootsOf: () => [root] } })],
   verifyPeerSync: [leaf, (given) => identity.verifyPeerSync([given], trust)],
   verifyPath: [leaf, (given) => identity.verifyPath([given], { ...ports, roots: [root], purposes })],
   verifySvid: [leaf, (given) => identity.verifySvid([given], { ...ports, domains: { rootsOf: () => [root] } })],
   verifyOperator: [operator, (given) => identity.verifyOperator([given], trust)],
-  observePresented: [leaf, (given) => identity.observePresented([given], trust)],
-  selfIssuedBridges: [crossSigned, (given) => identity.selfIssuedBridges([leaf, given], trust)],
-  verifyIssued: [leaf, (given) => identity.verifyIssued(given, { ...trust, csr, grant })],
+  observePresented: [leaf, (given) => observePresented([given], trust)],
+  selfIssuedBridges: [crossSigned, (given) => selfIssuedBridges([leaf, given], trust)],
+  verifyIssued: [leaf, (given) => verifyIssued(given, { ...trust, csr, grant })],
   'verifyIssued for an intermediate': [
     intermediate,
-    (given) => identity.verifyIssued(lower, { ...trust, csr, grant: lowerGrant, intermediates: [given] }),
+    (given) => verifyIssued(lower, { ...trust, csr, grant: lowerGrant, intermediates: [given] }),
   ],
-  verifyCrossSigned: [crossSigned, (given) => identity.verifyCrossSigned(given, { ...trust, root: nextRoot })],
+  verifyCrossSigned: [crossSigned, (given) => verifyCrossSigned(given, { ...trust, root: nextRoot })],
   crossSignRoot: [nextRoot, crossSign],
   'ExternalAuthority.crossSign': [nextRoot, (given) => externalCa(crossSigned).crossSign(given, nextSigner, asking)],
-  encodeCrossSignRequest: [nextRoot, (given) => identity.encodeCrossSignRequest(given, csr.pem)],
+  encodeCrossSignRequest: [nextRoot, (given) => encodeCrossSignRequest(given, csr.pem)],
   'openAuthority for an intermediate': [
     crossSigned,
     async (given) =>
@@ -244,7 +264,7 @@ const OWN_CERTIFICATE_CALLS: typeof CERTIFICATE_CALLS = {
     root,
     (given) => {
       const domains = identity.federatedRoots({ trustDomain, roots: [given] }, new Map())
-      return identity.verifySvidSync([leaf], { ...ports, domains })
+      return verifySvidSync([leaf], { ...ports, domains })
     },
   ],
   'knownIssuers of peerOf': [
@@ -252,25 +272,18 @@ const OWN_CERTIFICATE_CALLS: typeof CERTIFICATE_CALLS = {
     (given) => presentedChain({ raw: Buffer.from(lower.der) } as DetailedPeerCertificate, () => [given]),
   ],
   verifyOperator: [root, (given) => identity.verifyOperator([operator], trustWith(given))],
-  observePresented: [root, (given) => identity.observePresented([leaf], trustWith(given))],
-  selfIssuedBridges: [root, (given) => identity.selfIssuedBridges([leaf, crossSigned], trustWith(given))],
-  verifyIssued: [root, (given) => identity.verifyIssued(leaf, { ...trustWith(given), csr, grant })],
-  verifyCrossSigned: [
-    root,
-    (given) => identity.verifyCrossSigned(crossSigned, { ...trustWith(given), root: nextRoot }),
-  ],
+  observePresented: [root, (given) => observePresented([leaf], trustWith(given))],
+  selfIssuedBridges: [root, (given) => selfIssuedBridges([leaf, crossSigned], trustWith(given))],
+  verifyIssued: [root, (given) => verifyIssued(leaf, { ...trustWith(given), csr, grant })],
+  verifyCrossSigned: [root, (given) => verifyCrossSigned(crossSigned, { ...trustWith(given), root: nextRoot })],
   'verifyCrossSigned for the new root': [
     nextRoot,
-    (given) => identity.verifyCrossSigned(crossSigned, { ...trust, root: given }),
+    (given) => verifyCrossSigned(crossSigned, { ...trust, root: given }),
   ],
-  verifyEvictionList: [
-    root,
-    (given) => identity.verifyEvictionList(list, { ...trustWith(given), view: identity.noEvictions }),
-  ],
+  verifyEvictionList: [root, (given) => verifyEvictionList(list, { ...trustWith(given), view: identity.noEvictions })],
   crossSignRoot: [
     root,
-    (given) =>
-      identity.crossSignRoot({ ...ports, root: nextRoot, issuer: given, signer, serial: ports.random.bytes(20) }),
+    (given) => crossSignRoot({ ...ports, root: nextRoot, issuer: given, signer, serial: ports.random.bytes(20) }),
   ],
   'ExternalAuthority.issue': [root, (given) => externalCa(leaf, given).issue(csr, grant, asking)],
   'ExternalAuthority.crossSign': [
@@ -278,12 +291,12 @@ const OWN_CERTIFICATE_CALLS: typeof CERTIFICATE_CALLS = {
     (given) => externalCa(crossSigned, given).crossSign(nextRoot, nextSigner, asking),
   ],
   'ExternalAuthority.revoke': [root, revokeUnder],
-  federationEvents: [root, (given) => identity.federationEvents(federationWith(given))],
+  federationEvents: [root, (given) => federationEvents(federationWith(given))],
   issueIntermediate: [manager, (given) => identity.issueIntermediate(ca, csr, { manager: given }, ports)],
-  managerOfIntermediate: [intermediate, identity.managerOfIntermediate],
-  rootIdOf: [root, identity.rootIdOf],
+  managerOfIntermediate: [intermediate, managerOfIntermediate],
+  rootIdOf: [root, rootIdOf],
   formatCertificateChain: [root, (given) => identity.formatCertificateChain([given])],
-  formatSpiffeBundle: [root, (given) => identity.formatSpiffeBundle(spiffeBundle(given))],
+  formatSpiffeBundle: [root, (given) => formatSpiffeBundle(spiffeBundle(given))],
 }
 
 describe.each(Object.entries(OWN_CERTIFICATE_CALLS))(
@@ -330,7 +343,7 @@ it('signs a request of @peculiar/x509, and one whose der alone was restored afte
 
 it("signs a copy of the RSA request that a CA gives to a host's own authority", async () => {
   const vectors = readFileSync(new URL('../vectors/identity/rsa-requests.json', import.meta.url), 'utf8')
-  const local = identity.localAuthority(ca, systemPorts)
+  const local = localAuthority(ca, systemPorts)
   const issue: typeof local.issue = async (given, ...rest) =>
     structuredClone(await local.issue(structuredClone(given), ...rest))
   await using outer = await openCa({ store: memoryStore(), rsa: true, root: root.pem, external: { ...local, issue } })

@@ -2,6 +2,13 @@ import { createNodeKey, systemPorts } from '@leastwise/identity/node'
 import * as identity from '@leastwise/identity/parts'
 import { webVerifier } from '@leastwise/identity/web'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
+import { trustedTime } from '../../packages/identity/src/eviction/trusted-time.ts'
+import { selfIssuedBridges } from '../../packages/identity/src/extras/phased-rotation/self-issued-bridges.ts'
+import { evictionsDue } from '../../packages/identity/src/extras/phased-rotation/stragglers.ts'
+import { comesFromRoots, isRootVouchedFor } from '../../packages/identity/src/extras/phased-rotation/vouched-root.ts'
+import { isOverlong } from '../../packages/identity/src/extras/renewal-batches/overlong.ts'
+import { issuingPartsOf } from '../../packages/identity/src/rotation/bundles.ts'
 import { DAY, HOUR, issuingManager } from './support/intermediate-support.ts'
 
 const signer = createNodeKey()
@@ -41,10 +48,10 @@ describe('an asynchronous verifier', () => {
       bridges: [{ certificate: root.pem, crossSigned: stranger.pem }],
     } as never
     const event = { type: 'rotation-started', root: { certificate: root.pem }, crossSigned: root.pem } as never
-    expect(identity.comesFromRoots(state, [root], systemPorts.verifier)).toBe(false)
-    expect(() => identity.comesFromRoots(state, [root], options.verifier)).toThrow('promise')
-    expect(() => identity.isRootVouchedFor(state, event, options.verifier)).toThrow('promise')
-    expect(() => identity.selfIssuedBridges([leaf, stranger], options)).toThrow('promise')
+    expect(comesFromRoots(state, [root], systemPorts.verifier)).toBe(false)
+    expect(() => comesFromRoots(state, [root], options.verifier)).toThrow('promise')
+    expect(() => isRootVouchedFor(state, event, options.verifier)).toThrow('promise')
+    expect(() => selfIssuedBridges([leaf, stranger], options)).toThrow('promise')
   })
 })
 
@@ -83,17 +90,17 @@ describe('a function as now', () => {
   it('is refused by each part that takes only a number', async () => {
     const [now, state] = [Date.now as never, { bridges: [{}], rotation: null, notAfter: 0 } as never]
     for (const call of [
-      () => identity.evictionsDue(state, [], now),
+      () => evictionsDue(state, [], now),
       () => identity.evictionsFrom(state, state, now),
-      () => identity.trustedTime(0, now),
-      () => identity.issuingPartsOf(state, now),
-      () => identity.isOverlong(state, { lifetimeMs: HOUR, now }),
+      () => trustedTime(0, now),
+      () => issuingPartsOf(state, now),
+      () => isOverlong(state, { lifetimeMs: HOUR, now }),
       () => identity.verifyOperator([leaf], { ...trust, now }),
     ])
       expect(call).toThrow(/\bnow\b/)
-    await expect(
-      identity.verifyEvictionList(new Uint8Array(), { ...trust, now, view: identity.noEvictions }),
-    ).rejects.toThrow(/\bnow\b/)
+    await expect(verifyEvictionList(new Uint8Array(), { ...trust, now, view: identity.noEvictions })).rejects.toThrow(
+      /\bnow\b/,
+    )
   })
 })
 
@@ -106,14 +113,14 @@ it.each([
   const now = convert(at) as never
   const state = { rotation: null, roots: [{ certificate: root.pem }], bridges: [{ until: at - 1 }] } as never
   const event = { type: 'node-evicted', nodeId: grant.nodeId, until: at + HOUR } as never
-  expect(identity.trustedTime(at - 1, now)).toBe(now)
+  expect(trustedTime(at - 1, now)).toBe(now)
   expect(identity.evictionsFrom(identity.membership.initial, event, now)).toMatchObject([{ at }])
-  expect(identity.evictionsDue(state, [], now)).toEqual([])
-  expect(identity.issuingPartsOf(state, now).intermediates).toEqual([])
-  expect(identity.isOverlong({ notAfter: at + 48 * HOUR } as never, { lifetimeMs: HOUR, now })).toBe(true)
+  expect(evictionsDue(state, [], now)).toEqual([])
+  expect(issuingPartsOf(state, now).intermediates).toEqual([])
+  expect(isOverlong({ notAfter: at + 48 * HOUR } as never, { lifetimeMs: HOUR, now })).toBe(true)
   const list = { clusterId: trust.clusterId, sequence: 1, base: 0, issuedAt: at, validUntil: at + HOUR, evictions: [] }
   const bytes = await identity.signEvictionList(list, { signer, chain: [] })
-  expect(await identity.verifyEvictionList(bytes, { ...trust, now, view: identity.noEvictions })).toMatchObject(list)
+  expect(await verifyEvictionList(bytes, { ...trust, now, view: identity.noEvictions })).toMatchObject(list)
 })
 
 it('webVerifier refuses a valid ECDSA signature that claims to be RSA', async () => {

@@ -9,12 +9,12 @@ import {
   parseClusterId,
   parseCsr,
   parseNodeId,
-  parseNodeSubject,
   type Role,
 } from '@leastwise/identity/internal'
 import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import { createRoot } from '@leastwise/identity/x509'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { parseNodeSubject } from '../../packages/identity/src/certificate/node-identity.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 // Caches, lazy fields and templates must never change a result. These tests cover the cases in which they could.

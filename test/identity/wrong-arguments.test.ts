@@ -1,9 +1,18 @@
 import { webcrypto } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper, openKeyFile, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node/parts'
+import { openKeyFile, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node/parts'
 import * as identity from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
+import { createCrl } from '../../packages/identity/src/crl/crl.ts'
+import { emptyEvictionSet, isNodeEvicted, withEvictions } from '../../packages/identity/src/eviction/eviction-set.ts'
+import { encodeCfsslRequest } from '../../packages/identity/src/external/cfssl-request.ts'
+import { createRecoveryChallenges } from '../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
+import { signRecovery } from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
+import { isEvicted, listNodes } from '../../packages/identity/src/membership/membership-state.ts'
+import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
+import { issueOperatorCertificate } from '../../packages/identity/src/operator/issue-operator.ts'
+import { crossSignRoot } from '../../packages/identity/src/rotation/cross-sign.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { testCluster } from '../support/test-authority.ts'
 
@@ -23,7 +32,7 @@ const authority = await identity.openAuthority({ certificate: root, signer }, ne
 
 const grant = { nodeId, clusterId, role: 'worker', lifetimeMs: HOUR_MS } as const
 const eviction = { kind: 'node', nodeId, reason: 'unspecified', at: now, until: now + HOUR_MS } as const
-const evicted = identity.withEvictions(identity.emptyEvictionSet, [eviction])
+const evicted = withEvictions(emptyEvictionSet, [eviction])
 const list = { clusterId, sequence: 1, base: 0, issuedAt: now, validUntil: now + HOUR_MS, evictions: [] }
 const admit = { type: 'admit', nodeId, role: 'worker', csr: csr.pem, publicKeyHash: 'a', now } as const
 const members = identity.membership
@@ -39,12 +48,12 @@ const found = {
 } as const
 const svid = { spiffeId: identity.parseSpiffeId('spiffe://a/b'), commonName: 'b', lifetimeMs: HOUR_MS }
 const statement = { clusterId, nodeId, serial: '01', challenge: new Uint8Array(40), csr }
-const challenges = identity.createRecoveryChallenges(needs)
+const challenges = createRecoveryChallenges(needs)
 
 const issue = async (changes: object, options: object = {}) =>
   await identity.issueCertificate(authority, csr, { ...grant, ...changes }, { ...needs, ...options })
 const issueOperator = async (changes: object) =>
-  await identity.issueOperatorCertificate(authority, csr, { clusterId, operatorId: nodeId, ...changes }, needs)
+  await issueOperatorCertificate(authority, csr, { clusterId, operatorId: nodeId, ...changes }, needs)
 const signList = async (changes: object) =>
   await identity.signEvictionList({ ...list, ...changes }, { signer, chain: [] })
 const decideOn = <State>(decider: identity.Decider<State, never, never>, state: State, command: object) =>
@@ -64,7 +73,7 @@ const CASES: readonly (readonly [string, () => unknown, string])[] = [
   ['text as a lifetime', () => issue({ lifetimeMs: '3600000' }), 'lifetimeMs'],
   ['a date as the time of issuing', () => issue({}, { now: new Date(now) }), 'now'],
   ['an object as a request', () => identity.issueCertificate(authority, wrong({}), grant, needs), 'csr'],
-  ['an unknown role for cfssl', () => identity.encodeCfsslRequest(csr, wrong({ ...grant, role: 1 }), needs), 'role'],
+  ['an unknown role for cfssl', () => encodeCfsslRequest(csr, wrong({ ...grant, role: 1 }), needs), 'role'],
   [
     'a zone with upper-case letters for a new member',
     () => first(identity.membership, { ...admit, zone: 'Pay' }),
@@ -94,30 +103,26 @@ const CASES: readonly (readonly [string, () => unknown, string])[] = [
   ],
   [
     'text as a serial number',
-    () => identity.crossSignRoot({ ...needs, root, issuer: root, signer, serial: wrong('s'.repeat(20)) }),
+    () => crossSignRoot({ ...needs, root, issuer: root, signer, serial: wrong('s'.repeat(20)) }),
     'serial',
   ],
   [
     'null as the time of a CRL',
-    () => identity.createCrl(authority, [], { number: 1, thisUpdate: wrong(null), nextUpdate: now }),
+    () => createCrl(authority, [], { number: 1, thisUpdate: wrong(null), nextUpdate: now }),
     'thisUpdate',
   ],
   ['a name as the cluster of a list', () => signList({ clusterId: 'production' }), 'clusterId'],
   ['an unknown reason', () => signList({ evictions: [{ ...eviction, reason: 'stolen' }] }), 'reason of an eviction'],
   [
     'text as a challenge',
-    () => identity.signRecovery({ ...statement, challenge: wrong('c'.repeat(40)) }, { ...needs, signer }),
+    () => signRecovery({ ...statement, challenge: wrong('c'.repeat(40)) }, { ...needs, signer }),
     'challenge',
   ],
   ['no time for a challenge', () => challenges.check(challenges.create(now), wrong(undefined)), 'now'],
-  ['no time for an eviction', () => identity.isNodeEvicted(evicted, nodeId, wrong(undefined)), 'now'],
-  ['a peer as the id of an eviction', () => identity.isNodeEvicted(evicted, wrong(grant), now), 'nodeId'],
-  ['a peer as the id of a member', () => identity.isEvicted(members, wrong(grant)), 'nodeId'],
-  [
-    'an eviction without an end',
-    () => identity.withEvictions(evicted, [{ ...eviction, until: wrong(undefined) }]),
-    'until',
-  ],
+  ['no time for an eviction', () => isNodeEvicted(evicted, nodeId, wrong(undefined)), 'now'],
+  ['a peer as the id of an eviction', () => isNodeEvicted(evicted, wrong(grant), now), 'nodeId'],
+  ['a peer as the id of a member', () => isEvicted(members, wrong(grant)), 'nodeId'],
+  ['an eviction without an end', () => withEvictions(evicted, [{ ...eviction, until: wrong(undefined) }]), 'until'],
   [
     'an event of another decider',
     () => identity.evictionBook.evolve(identity.evictionBook.initial, wrong(admit)),
@@ -232,12 +237,12 @@ describe('a value of a wrong type', () => {
     const [founded] = first(identity.clusterAuthority, { ...found, privateKey: rootKey.slice().buffer })
     expect(evolve(initial, wrong(founded)).phase).not.toBe('unfounded')
     const [admitted] = identity.membership.decide(identity.membership.initial, admit)
-    expect(identity.listNodes(identity.membership.evolve(members, wrong({ ...admitted, nodeId: 7 })))).toHaveLength(2)
+    expect(listNodes(identity.membership.evolve(members, wrong({ ...admitted, nodeId: 7 })))).toHaveLength(2)
   })
 
   it('is accepted if the result is still right: a date is compared like a number', async () => {
     const date = wrong(new Date(now))
-    expect(identity.isNodeEvicted(evicted, nodeId, date)).toBe(true)
+    expect(isNodeEvicted(evicted, nodeId, date)).toBe(true)
     const peer = await identity.verifyPeer([node.certificate], { ...needs, roots: [root], clusterId, now: date })
     expect(peer.nodeId).toBe(nodeId)
   })

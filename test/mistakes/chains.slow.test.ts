@@ -1,4 +1,5 @@
 import * as identity from '@leastwise/identity/parts'
+import { issueOperatorCertificate } from '../../packages/identity/src/operator/issue-operator.ts'
 import {
   CHECKS,
   ca,
@@ -20,12 +21,13 @@ import {
 } from './support/cluster.ts'
 import { callWith, decision } from './support/decision.ts'
 import { pass, refuse, returnedRefusals } from './support/mistakes.ts'
+import { PACKAGES } from './support/packages.ts'
 
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 const pathTrust = { roots: [root], now, verifier, purposes: [CLIENT_AUTH] }
 const svidTrust = { domains, now, verifier }
 const operatorGrant = { clusterId, operatorId: newId() }
-const operator = await identity.issueOperatorCertificate(ca, worker.csr, operatorGrant, ports)
+const operator = await issueOperatorCertificate(ca, worker.csr, operatorGrant, ports)
 
 for (const [call, options, leaf] of [
   ['verifyPeer', trust, worker.leaf],
@@ -37,7 +39,7 @@ for (const [call, options, leaf] of [
   ['verifyOperator', trust, operator],
 ] as const) {
   const good = { chain: [leaf], ...options }
-  const run = ({ chain, ...rest }: { chain: unknown }) => callWith(identity[call], chain, rest)
+  const run = ({ chain, ...rest }: { chain: unknown }) => callWith(PACKAGES.identity[call], chain, rest)
 
   decision(`${call} refuses a forged certificate`, {
     bad: { ...good, chain: [forge(leaf)] },
@@ -103,7 +105,7 @@ for (const [call, wanted, fitting] of [
   decision(`${call} refuses another peer`, {
     bad: { wanted, peer: worker.peer },
     good: { wanted: fitting },
-    run: (given) => (callWith(identity[call], given.wanted) as identity.Authorizer)(given.peer),
+    run: (given) => (callWith(PACKAGES.identity[call], given.wanted) as identity.Authorizer)(given.peer),
   })
 
 decision('allOf refuses a peer that one authorizer refuses', {

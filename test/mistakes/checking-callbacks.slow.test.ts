@@ -10,6 +10,22 @@ import * as identity from '@leastwise/identity/parts'
 import { createTrust, type PublicKey } from '@leastwise/trust'
 import * as undici from 'undici'
 import { onTestFinished } from 'vitest'
+import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
+import { verifyCrossSigned } from '../../packages/identity/src/external/verify-cross-signed.ts'
+import { verifyIssued } from '../../packages/identity/src/external/verify-issued.ts'
+import { observePresented } from '../../packages/identity/src/extras/phased-rotation/observe.ts'
+import { createRecoveryChallenges } from '../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
+import {
+  signRecovery,
+  verifyRecovery,
+} from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
+import { verifySvidSync } from '../../packages/identity/src/extras/spiffe/verify-svid.ts'
+import { observePeer } from '../../packages/identity/src/node/extras/phased-rotation/observe-peer.ts'
+import { secureContextOptions } from '../../packages/identity/src/node/tls/tls-options.ts'
+import { issueOperatorCertificate } from '../../packages/identity/src/operator/issue-operator.ts'
+import { crossSignRoot } from '../../packages/identity/src/rotation/cross-sign.ts'
+import { importAuthority } from '../../packages/identity/src/rotation/import-authority.ts'
+import { verifyPathSync } from '../../packages/identity/src/verifying/verify-path.ts'
 import { goodAnswer, URL_1 } from '../identity/support/external-support.ts'
 import { forge } from '../trust/forge.ts'
 import { type CheckingCallback, describeCheckingCallbacks } from './support/checking-callbacks.ts'
@@ -57,7 +73,7 @@ async function openConnection(): Promise<TLSSocket> {
 
 /** Returns the client's end of a connection to a server whose certificate comes from an intermediate. */
 async function reachDelegated(): Promise<TLSSocket> {
-  const port = await listen(createServer(node.secureContextOptions(delegated.tls)))
+  const port = await listen(createServer(secureContextOptions(delegated.tls)))
   const options = node.clientContextOptions(worker.tls, 'swarm-worker')
   const socket = connect({ ...options, host: '127.0.0.1', port }).on('error', pass)
   await once(socket, 'secureConnect')
@@ -158,9 +174,9 @@ const CHAIN_CHECKS: Record<string, Run<object>> = {
   verifyPeer: async (given) => await identity.verifyPeer(delegated.chain, { ...trust, ...given }),
   verifyPeerSync: (given) => identity.verifyPeerSync(delegated.chain, { ...trust, ...given }),
   verifyPath: async (given) => await identity.verifyPath(delegated.chain, { ...pathTrust, ...given }),
-  verifyPathSync: (given) => identity.verifyPathSync(delegated.chain, { ...pathTrust, ...given }),
+  verifyPathSync: (given) => verifyPathSync(delegated.chain, { ...pathTrust, ...given }),
   verifySvid: async (given) => await identity.verifySvid(delegated.chain, { ...svidTrust, ...given }),
-  verifySvidSync: (given) => identity.verifySvidSync(delegated.chain, { ...svidTrust, ...given }),
+  verifySvidSync: (given) => verifySvidSync(delegated.chain, { ...svidTrust, ...given }),
   peerOf: async (given) => node.peerOf(await reachDelegated(), { ...trust, ...given }),
   svidOf: async (given) => node.svidOf(await reachDelegated(), { ...svidTrust, ...given }),
 }
@@ -181,9 +197,9 @@ const ISSUER_CHECKS: Record<string, Run<() => boolean>> = {
 
 const list = { clusterId, sequence: 4, base: 0, issuedAt: now, validUntil: now + HOUR_MS, evictions: [] }
 const signedList = await identity.signEvictionList(list, { signer: manager.key, chain: manager.chain })
-const challenge = identity.createRecoveryChallenges(ports).create(now)
+const challenge = createRecoveryChallenges(ports).create(now)
 const statement = { clusterId, nodeId: newId(), serial: '01', challenge, csr }
-const signature = await identity.signRecovery(statement, { signer: worker.key, digest })
+const signature = await signRecovery(statement, { signer: worker.key, digest })
 const lifetimeMs = HOUR_MS
 const roots = [root]
 
@@ -194,26 +210,24 @@ const VERIFIERS: Record<string, Run<identity.SyncSignatureVerifier>> = {
   verifyTrustBundleRoots: async (verifier) =>
     await identity.verifyTrustBundleRoots(identity.parseTrustBundle(root.pem), { now, verifier }),
   verifyEvictionList: async (verifier) =>
-    await identity.verifyEvictionList(signedList, { ...trust, view: identity.noEvictions, verifier }),
+    await verifyEvictionList(signedList, { ...trust, view: identity.noEvictions, verifier }),
   holdEvictions: async (verifier) =>
     await identity.holdEvictions({ clusterId, verifier, digest }).take(signedList, { roots, now }),
-  verifyRecovery: async (verifier) =>
-    await identity.verifyRecovery(statement, signature, { key: leaf, verifier, digest }),
-  verifyIssued: async (verifier) => await identity.verifyIssued(leaf, { csr, grant, now, roots, verifier }),
-  verifyCrossSigned: async (verifier) =>
-    await identity.verifyCrossSigned(crossSigned, { root: nextRoot, now, roots, verifier }),
+  verifyRecovery: async (verifier) => await verifyRecovery(statement, signature, { key: leaf, verifier, digest }),
+  verifyIssued: async (verifier) => await verifyIssued(leaf, { csr, grant, now, roots, verifier }),
+  verifyCrossSigned: async (verifier) => await verifyCrossSigned(crossSigned, { root: nextRoot, now, roots, verifier }),
   openExternalAuthority: async (verifier) => {
     const http = { post: async () => await Promise.resolve(goodAnswer(leaf)) }
     const authority = identity.openExternalAuthority({ roots, verifier, urls: [URL_1], http })
     return await authority.issue(csr, grant, { now, signal })
   },
-  observePresented: (verifier) => identity.observePresented(worker.chain, { ...trust, verifier }),
-  observePeer: async (verifier) => node.observePeer(await openConnection(), { ...trust, verifier }),
+  observePresented: (verifier) => observePresented(worker.chain, { ...trust, verifier }),
+  observePeer: async (verifier) => observePeer(await openConnection(), { ...trust, verifier }),
   selfSignedRoot: async (verifier) => await identity.selfSignedRoot(rootKey, { ...ports, verifier }),
   openAuthority: async (verifier) =>
     await identity.openAuthority({ certificate: root, signer: rootKey }, { ...ports, verifier }),
   importAuthority: async (verifier) =>
-    await identity.importAuthority({
+    await importAuthority({
       chain: [nextRoot.pem],
       signer: nextKey,
       privateKey: null,
@@ -223,7 +237,7 @@ const VERIFIERS: Record<string, Run<identity.SyncSignatureVerifier>> = {
     }),
   crossSignRoot: async (verifier) => {
     const crossing = { root: nextRoot, issuer: root, signer: rootKey, serial: random.bytes(20) }
-    return await identity.crossSignRoot({ ...ports, ...crossing, verifier })
+    return await crossSignRoot({ ...ports, ...crossing, verifier })
   },
   issueCertificate: async (verifier) => await identity.issueCertificate(ca, csr, grant, { ...ports, verifier }),
   issueHostCertificate: async (verifier) =>
@@ -233,7 +247,7 @@ const VERIFIERS: Record<string, Run<identity.SyncSignatureVerifier>> = {
   issueIntermediate: async (verifier) =>
     await identity.issueIntermediate(ca, csr, { manager: manager.leaf }, { ...ports, verifier }),
   issueOperatorCertificate: async (verifier) =>
-    await identity.issueOperatorCertificate(ca, csr, operatorGrant, { ...ports, verifier }),
+    await issueOperatorCertificate(ca, csr, operatorGrant, { ...ports, verifier }),
 }
 
 type Verify = identity.SyncSignatureVerifier['verify']

@@ -1,5 +1,15 @@
 import * as identity from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
+import { createCrl } from '../../packages/identity/src/crl/crl.ts'
+import {
+  isNodeEvicted,
+  isSerialEvicted,
+  withEvictions,
+  withoutEnded,
+} from '../../packages/identity/src/eviction/eviction-set.ts'
+import { withEvictionList } from '../../packages/identity/src/eviction/eviction-view.ts'
+import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
+import { mayRenew, member } from '../../packages/identity/src/verifying/authorizer.ts'
 import {
   ca,
   clusterId,
@@ -31,21 +41,21 @@ const revocationOf = (serial: string) =>
 decision('isNodeEvicted finds an evicted node', {
   bad: { set: view.set, nodeId, now },
   good: { nodeId: newId() },
-  run: (given) => !identity.isNodeEvicted(given.set, given.nodeId, given.now),
+  run: (given) => !isNodeEvicted(given.set, given.nodeId, given.now),
   accepts: { 'nodeId: empty': 'unknownId' },
 })
 
 decision('withEvictions evicts a node', {
   bad: evictionOf(worker),
   good: { nodeId: newId() },
-  run: (eviction) => !identity.isNodeEvicted(viewWith(eviction).set, nodeId, now),
+  run: (eviction) => !isNodeEvicted(viewWith(eviction).set, nodeId, now),
   more: { 'until: Infinity': { until: Infinity } },
   accepts: { 'nodeId: empty': 'unknownId', 'until: seconds': 'seconds' },
 })
 
 for (const [call, change] of Object.entries({
-  withEvictions: (set: identity.EvictionSet) => identity.withEvictions(set, [evictionOf(worker)]),
-  withoutEnded: (set: identity.EvictionSet) => identity.withoutEnded(set, now),
+  withEvictions: (set: identity.EvictionSet) => withEvictions(set, [evictionOf(worker)]),
+  withoutEnded: (set: identity.EvictionSet) => withoutEnded(set, now),
 }))
   it(`${call} names encodeEvictionView for an eviction set that went through JSON`, () => {
     expect(() => change(JSON.parse(JSON.stringify(view.set)) as identity.EvictionSet)).toThrow('encodeEvictionView')
@@ -54,9 +64,9 @@ for (const [call, change] of Object.entries({
 it.each(['0ABC12', '0a:bc:12', 'abc12', '000abc12', '0xABC12', '0abc12\n'])(
   'the serial number %j is the same as 0abc12 in an eviction set',
   (spelling) => {
-    expect(identity.isSerialEvicted(viewWith(revocationOf(spelling)).set, '0abc12', now)).toBe(true)
-    expect(identity.isSerialEvicted(viewWith(revocationOf('0abc12')).set, spelling, now)).toBe(true)
-    expect(identity.isSerialEvicted(viewWith(revocationOf('abc120')).set, spelling, now)).toBe(false)
+    expect(isSerialEvicted(viewWith(revocationOf(spelling)).set, '0abc12', now)).toBe(true)
+    expect(isSerialEvicted(viewWith(revocationOf('0abc12')).set, spelling, now)).toBe(true)
+    expect(isSerialEvicted(viewWith(revocationOf('abc120')).set, spelling, now)).toBe(false)
   },
 )
 
@@ -67,7 +77,7 @@ it('a stored eviction set of release 0.10 still evicts a serial number in upper 
     'base64',
   )
   const stored = identity.decodeEvictionView(bytes, identity.parseClusterId('a'.repeat(25)), digest)
-  expect(identity.isSerialEvicted(stored.set, '0ABC12', 0)).toBe(true)
+  expect(isSerialEvicted(stored.set, '0ABC12', 0)).toBe(true)
 })
 
 const fresh = { view: viewWith(), now, peer, whenStale: 'refuse' as const }
@@ -107,14 +117,14 @@ for (const [what, change] of Object.entries({
   decision(`verifyEvictionList refuses ${what}`, {
     bad: { ...valid, ...change },
     good: valid,
-    run: async ({ bytes, ...options }) => await identity.verifyEvictionList(bytes, options),
+    run: async ({ bytes, ...options }) => await verifyEvictionList(bytes, options),
     ...('view' in change ? { reused: 'state' } : {}),
   })
 
 decision('withEvictionList refuses an older list', {
   bad: view,
   good: { sequence: 3 },
-  run: (held) => identity.withEvictionList(held, list),
+  run: (held) => withEvictionList(held, list),
 })
 
 decision('holdEvictions refuses a list that is older than its stored view', {
@@ -129,7 +139,7 @@ decision('createCrl lists a revoked certificate', {
   bad: revocationOf(peer.serial),
   good: { at: now - DAY_MS, until: now - HOUR_MS },
   run: async (eviction) =>
-    (await identity.createCrl(ca, [eviction], { number: 1, thisUpdate: now, nextUpdate: now + HOUR_MS })).entries === 0,
+    (await createCrl(ca, [eviction], { number: 1, thisUpdate: now, nextUpdate: now + HOUR_MS })).entries === 0,
 })
 
 decision('a stored event of the eviction book evicts its node', {
@@ -138,7 +148,7 @@ decision('a stored event of the eviction book evicts its node', {
   run: (eviction) => {
     const { initial, evolve } = identity.evictionBook
     const book = evolve(initial, { type: 'evictions-added', evictions: [eviction], sequence: 1 })
-    return !identity.isNodeEvicted(book.set, nodeId, now)
+    return !isNodeEvicted(book.set, nodeId, now)
   },
   accepts: { 'nodeId: empty': 'unknownId', 'until: seconds': 'seconds' },
 })
@@ -154,13 +164,13 @@ for (const call of ['member', 'mayRenew'] as const)
   decision(`${call} refuses an evicted node`, {
     bad: { state: evolve(members, evicted), peer },
     good: { state: members },
-    run: (given) => identity[call](() => given.state)(given.peer),
+    run: (given) => ({ member, mayRenew })[call](() => given.state)(given.peer),
   })
 
 decision('a stored event of the membership evicts its node', {
   bad: evicted,
   good: { nodeId: newId() },
-  run: (event) => identity.member(() => evolve(members, event))(peer),
+  run: (event) => member(() => evolve(members, event))(peer),
   accepts: { 'nodeId: empty': 'unknownId' },
 })
 
@@ -169,7 +179,7 @@ decision('evictionsFrom keeps a node evicted until the end that its event names'
   good: { until: now + HOUR_MS },
   run: ({ until }) => {
     const { set } = viewWith(...identity.evictionsFrom(members, { ...evicted, until }, now))
-    return !identity.isNodeEvicted(set, nodeId, now + DAY_MS)
+    return !isNodeEvicted(set, nodeId, now + DAY_MS)
   },
   accepts: { 'until: seconds': 'seconds' },
 })

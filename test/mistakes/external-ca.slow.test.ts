@@ -1,7 +1,9 @@
 import { createServer } from 'node:https'
-import { httpsPost, secureContextOptions } from '@leastwise/identity/node/parts'
+import { httpsPost } from '@leastwise/identity/node/parts'
 import * as identity from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
+import { verifyIssued } from '../../packages/identity/src/external/verify-issued.ts'
+import { secureContextOptions } from '../../packages/identity/src/node/tls/tls-options.ts'
 import { goodAnswer, URL_1 } from '../identity/support/external-support.ts'
 import {
   ca,
@@ -48,7 +50,7 @@ for (const [what, change] of Object.entries({
   decision(`an external CA's answer with ${what} is refused`, { ...row, run: ask })
   decision(`verifyIssued refuses a certificate with ${what}`, {
     ...row,
-    run: async ({ answer, ...expected }) => await identity.verifyIssued(answer, expected),
+    run: async ({ answer, ...expected }) => await verifyIssued(answer, expected),
   })
 }
 

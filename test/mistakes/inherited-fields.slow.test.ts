@@ -13,7 +13,11 @@ import { planIsolation } from '@leastwise/secrets/node/parts'
 import { assignmentsOf, type SecretCatalogueCommand, secretCatalogue } from '@leastwise/secrets/parts'
 import { mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens/parts'
 import { expect, it } from 'vitest'
+import { encodeCfsslRequest } from '../../packages/identity/src/external/cfssl-request.ts'
+import { DEFAULT_INTERMEDIATE_LIFETIME_MS } from '../../packages/identity/src/extras/intermediates/intermediate-grant.ts'
 import { acceptedCertificate, isSameCertificate } from '../../packages/identity/src/membership/accepted-certificates.ts'
+import { connectExternalCa } from '../../packages/identity/src/node/external/connect-external-ca.ts'
+import { hotConnector } from '../../packages/identity/src/node/tls/hot-dispatcher.ts'
 import { operatorValidity } from '../../packages/identity/src/operator/issue-operator.ts'
 import { checkPlace } from '../../packages/secrets/src/catalogue/reach.ts'
 import { requires } from '../support/probes.ts'
@@ -54,13 +58,13 @@ it.each<[string, unknown, () => unknown]>([
   ['zone', 'pay', () => identity.verifyPeerSync(worker.chain, trust)],
   ['service', 'pay', () => checkPlace({ services: ['pay'] }, {})],
   ['servername', 'swarm-worker', () => node.hotAgent(hot)],
-  ['servername', 'swarm-worker', () => node.hotConnector(hot)],
+  ['servername', 'swarm-worker', () => hotConnector(hot)],
   ['servername', 'swarm-worker', () => node.hotHttp2(hot, URL)],
   ['servername', 'swarm-worker', () => node.hotGrpcChannel(hot, grpc, { target: '127.0.0.1:1' })],
-  ['serverRoots', root.pem, () => node.connectExternalCa({ urls: [URL] }, root)],
+  ['serverRoots', root.pem, () => connectExternalCa({ urls: [URL] }, root)],
   ['lifetimeMs', DAY_MS, () => operatorValidity({}, now)],
   ['maxLifetimeMs', Infinity, () => operatorValidity({}, now)],
-  ['spiffeId', spiffeId, () => identity.encodeCfsslRequest(worker.csr, grant, { now })],
+  ['spiffeId', spiffeId, () => encodeCfsslRequest(worker.csr, grant, { now })],
   ['content', 'shown', async () => await inspectLog({ files: nodeFiles(tempDir()), suite: nodeCipherSuite }).next()],
 ])('an inherited %s is refused (%#)', async (name, value, call) => {
   await expect(whilePolluted({ [name]: value }, call)).rejects.toThrow(`Object.prototype.${name}`)
@@ -86,7 +90,7 @@ it('a counter in a TPM inherits no directory of programs', requires('POSIX'), as
 
 it('an intermediate inherits no lifetime', async () => {
   const { certificate } = await whilePolluted({ lifetimeMs: DAY_MS }, createIntermediate)
-  expect(certificate.notAfter).toBe(now + identity.DEFAULT_INTERMEDIATE_LIFETIME_MS)
+  expect(certificate.notAfter).toBe(now + DEFAULT_INTERMEDIATE_LIFETIME_MS)
 })
 
 it('no certificate and no peer gets an inherited SPIFFE ID', async () => {

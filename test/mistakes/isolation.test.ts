@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import {
   allocateTaskUser,
   type IsolationCapabilities,
-  openTmpfsMount,
   placeSecrets,
   planIsolation,
 } from '@leastwise/secrets/node/parts'
 import { onTestFinished } from 'vitest'
+import { openTmpfsMount } from '../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { machineHas, requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { decision } from './support/decision.ts'

@@ -1,4 +1,10 @@
 import * as identity from '@leastwise/identity/parts'
+import { createRecoveryChallenges } from '../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
+import {
+  signRecovery,
+  verifyRecovery,
+} from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
+import { issueOperatorCertificate } from '../../packages/identity/src/operator/issue-operator.ts'
 import {
   ca,
   clusterId,
@@ -32,7 +38,7 @@ const ISSUERS: Record<string, Issue> = {
   issueIntermediate: async (csr, terms, options) =>
     await identity.issueIntermediate(ca, csr, { manager: manager.leaf, ...terms }, options),
   issueOperatorCertificate: async (csr, terms, options) =>
-    await identity.issueOperatorCertificate(ca, csr, { clusterId, operatorId: newId(), ...terms }, options),
+    await issueOperatorCertificate(ca, csr, { clusterId, operatorId: newId(), ...terms }, options),
 }
 
 for (const [call, issue] of Object.entries(ISSUERS)) {
@@ -82,9 +88,9 @@ decision('openAuthority refuses the key of another certificate', {
   run: async ({ signer, ...options }) => await identity.openAuthority({ certificate: root, signer }, options),
 })
 
-const challenges = identity.createRecoveryChallenges(ports)
+const challenges = createRecoveryChallenges(ports)
 const statement = { clusterId, nodeId: newId(), serial: '01', challenge: challenges.create(now), csr: worker.csr }
-const signature = await identity.signRecovery(statement, { signer: worker.key, digest })
+const signature = await signRecovery(statement, { signer: worker.key, digest })
 
 decision('the challenge of a recovery expires', {
   bad: { now: now + HOUR_MS },
@@ -95,5 +101,5 @@ decision('the challenge of a recovery expires', {
 decision('verifyRecovery refuses the signature of another key', {
   bad: { key: manager.leaf, verifier, digest },
   good: { key: worker.leaf },
-  run: async (options) => await identity.verifyRecovery(statement, signature, options),
+  run: async (options) => await verifyRecovery(statement, signature, options),
 })

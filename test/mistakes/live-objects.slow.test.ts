@@ -9,6 +9,9 @@ import * as identity from '@leastwise/identity/parts'
 import { memoryStore, openJournal } from '@leastwise/raftlog/node'
 import { createPublisher, httpSource, openPublisher } from '@leastwise/trust/node'
 import { describe, expect, it, vi } from 'vitest'
+import { connectExternalCa } from '../../packages/identity/src/node/external/connect-external-ca.ts'
+import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
+import { secureContextOptions } from '../../packages/identity/src/node/tls/tls-options.ts'
 import { goodAnswer, URL_1 } from '../identity/support/external-support.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import * as cluster from './support/cluster.ts'
@@ -84,7 +87,7 @@ describe('trust that the host withdraws in place', () => {
 async function startCa() {
   const grant = { hosts: ['127.0.0.1'], lifetimeMs: cluster.HOUR_MS }
   const { pem } = await identity.issueHostCertificate(ca, worker.csr, grant, ports)
-  const tls = { ...node.secureContextOptions({ ...worker.tls, certificateChain: pem }), requestCert: true }
+  const tls = { ...secureContextOptions({ ...worker.tls, certificateChain: pem }), requestCert: true }
   const clients: string[] = []
   const server = createServer(tls, ({ socket }, response) => {
     if (socket instanceof TLSSocket) clients.push(identity.parseCertificate(socket.getPeerCertificate().raw).pem)
@@ -95,7 +98,7 @@ async function startCa() {
 
 it('connectExternalCa verifies the server by a root that is a copy without its fields', async () => {
   const { url, clients } = await startCa()
-  const authority = node.connectExternalCa({ urls: [url], client: worker.tls }, structuredClone(root))
+  const authority = connectExternalCa({ urls: [url], client: worker.tls }, structuredClone(root))
   await expect(authority.issue(worker.csr, worker.grant, { now, signal })).rejects.toThrowCode('EXTERNAL_CA_REFUSED')
   expect(clients).toEqual([worker.leaf.pem])
 })
@@ -114,7 +117,7 @@ describe.each(['connectExternalCa', 'openCa'])('the client certificate of %s', a
     const asking =
       call === 'openCa'
         ? node.openCa({ store: memoryStore(), root: root.pem, external })
-        : node.connectExternalCa(external, root).issue(worker.csr, worker.grant, { now, signal })
+        : connectExternalCa(external, root).issue(worker.csr, worker.grant, { now, signal })
     change(external.client)
     await expect(asking).rejects.toThrowCode('EXTERNAL_CA_REFUSED')
     expect(clients).toEqual([presented])
@@ -141,7 +144,7 @@ it('a publisher follows a new password', async () => {
     response.writeHead(401, { 'www-authenticate': 'Basic' }).end()
   })
   const login = { host: `127.0.0.1:${await listen(registry)}`, username: 'ada', password: 'first' }
-  const options = { directory: tempDir(), wrapper: node.clearWrapper, credentials: [login] }
+  const options = { directory: tempDir(), wrapper: clearWrapper, credentials: [login] }
   const publishers = [await createPublisher(options), await openPublisher(options)]
   login.password = 'second'
   for (const { sign } of publishers) await expect(sign({ app: { image: `${login.host}/app:1` } })).rejects.toThrow()

@@ -1,6 +1,7 @@
 // No id or name, however close to another, gives a task the secret of another task.
 import * as secrets from '@leastwise/secrets/parts'
 import { expect, it } from 'vitest'
+import { incrementalSet } from '../../packages/secrets/src/assignments/assignment-set.ts'
 import { signal } from './support/cluster.ts'
 
 const { initial, decide, evolve } = secrets.secretCatalogue
@@ -76,10 +77,10 @@ it.each(IDS.slice(1))('incremental sets keep db and %s apart', async (other) => 
       const both = secrets.assignmentsOf(withTask(state, '1', other, theirs), 'node')
       using hold = secrets.createHold()
       hold.apply(secrets.completeSet(alone))
-      hold.apply(secrets.incrementalSet(alone, both, hold.cursor())!)
+      hold.apply(incrementalSet(alone, both, hold.cursor())!)
       expect(await readBy(hold, '1')).toEqual([other])
       expect(await readBy(hold, taskId)).not.toContain(other)
-      hold.apply(secrets.incrementalSet(both, alone, hold.cursor())!)
+      hold.apply(incrementalSet(both, alone, hold.cursor())!)
       expect(await readBy(hold, taskId)).toEqual(['db'])
     }
 })

@@ -2,6 +2,7 @@
 import * as identity from '@leastwise/identity/parts'
 import { listTokens, mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
+import { nodeOf } from '../../packages/identity/src/membership/membership-state.ts'
 import { clusterId, HOUR_MS, manager, newId, now, ports, root, worker } from './support/cluster.ts'
 
 /** Applies commands, and keeps their events. */
@@ -79,7 +80,7 @@ describe('the membership', () => {
     const demotion = { type: 'role-changed', nodeId, role: 'worker', roleEpoch: null as never, at: now } as const
     const { initial, evolve } = identity.membership
     const state = [...admission, ...recording, ...promotion, demotion].reduce(evolve, initial)
-    expect(identity.nodeOf(state, nodeId)?.role).toBe('worker')
+    expect(nodeOf(state, nodeId)?.role).toBe('worker')
   })
 
   it('does not accept a replaced certificate again', () => {

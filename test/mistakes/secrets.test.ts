@@ -1,4 +1,6 @@
 import * as secrets from '@leastwise/secrets/parts'
+import { checkPlace, checkReach } from '../../packages/secrets/src/catalogue/reach.ts'
+import { restrict } from '../../packages/secrets/src/delivery/reader.ts'
 import { DAY_MS, HOUR_MS, now, signal } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
 import { IN_SECONDS, optional } from './support/reasons.ts'
@@ -45,13 +47,13 @@ for (const place of ['zone', 'service'] as const) {
   decision(`checkPlace refuses another ${place}`, {
     bad: { reach: bad, task: { [place]: 'web' } },
     good: { reach: good },
-    run: ({ reach, task }) => secrets.checkPlace(reach, task),
+    run: ({ reach, task }) => checkPlace(reach, task),
   })
 
   decision(`checkReach keeps the limit to a ${place}`, {
     bad: { reach: bad },
     good: { reach: {} },
-    run: ({ reach }) => !(field in secrets.checkReach(reach)),
+    run: ({ reach }) => !(field in checkReach(reach)),
   })
 }
 
@@ -112,7 +114,7 @@ decision("a task cannot read another task's secret", {
 decision('a restricted reader reads no other secret', {
   bad: { ids: ['db-test'] },
   good: { ids: ['db'] },
-  run: async ({ ids }) => await secrets.restrict(held.reader('7'), ids).read('db', { signal }),
+  run: async ({ ids }) => await restrict(held.reader('7'), ids).read('db', { signal }),
 })
 
 decision('other users cannot read a delivered file', {

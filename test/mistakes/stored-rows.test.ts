@@ -1,6 +1,10 @@
 import * as identity from '@leastwise/identity/parts'
 import * as secrets from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import { isNodeEvicted } from '../../packages/identity/src/eviction/eviction-set.ts'
+import { evictionFromOperator } from '../../packages/identity/src/extras/operators/operators.ts'
+import { membershipEvents } from '../../packages/identity/src/membership/membership.ts'
+import { member } from '../../packages/identity/src/verifying/authorizer.ts'
 import { DAY_MS, evictionOf, now, viewWith, worker } from './support/cluster.ts'
 
 type Column = (value: unknown) => unknown
@@ -69,13 +73,13 @@ describe.each(Object.entries(STORES))('with a store that returns %s', (_, column
   it('a membership refuses and revokes an exposed certificate once its successor is in use', () => {
     const rows = stored(replaced)
     const before = membersOf(rows.slice(0, -1))
-    identity.member(() => before)(worker.peer)
-    expect(() => identity.member(() => membersOf(rows))(worker.peer)).toThrowCode('PEER_UNKNOWN')
+    member(() => before)(worker.peer)
+    expect(() => member(() => membersOf(rows))(worker.peer)).toThrowCode('PEER_UNKNOWN')
     expect(identity.evictionsFrom(before, rows.at(-1)!, now)).toMatchObject([{ serial, until: notAfter + 7 * DAY_MS }])
   })
 
   it("an eviction outlasts the node's certificates, after events and after a snapshot", () => {
-    for (const rows of [replaced, [...identity.membershipEvents(membersOf(replaced))]]) {
+    for (const rows of [replaced, [...membershipEvents(membersOf(replaced))]]) {
       const before = membersOf(stored(rows))
       const [event] = stored(membership.decide(before, { type: 'evict', nodeId, reason: 'stolen', now }))
       const end = { until: notAfter + 7 * DAY_MS }
@@ -91,12 +95,12 @@ it.each([null, '', 'soon'])('a membership never prunes an eviction with the end 
 
 it('evictionFromOperator refuses an event that has lost its end', () => {
   const event = { type: 'operator-evicted', operatorId: nodeId, reason: 'left', at: now, until: null } as unknown
-  expect(() => identity.evictionFromOperator(event as identity.OperatorEvent)).toThrow('until must be a number')
+  expect(() => evictionFromOperator(event as identity.OperatorEvent)).toThrow('until must be a number')
 })
 
 it('an eviction set whose buckets have returned as bytes names encodeEvictionView', () => {
   const { size, buckets } = viewWith(evictionOf(worker)).set
   const rows = buckets.rows.map((row) => row?.map((words) => words && Buffer.from(Uint32Array.from(words).buffer)))
   const set = { size, buckets: { rows } } as unknown as identity.EvictionSet
-  expect(() => identity.isNodeEvicted(set, nodeId, now)).toThrow('encodeEvictionView')
+  expect(() => isNodeEvicted(set, nodeId, now)).toThrow('encodeEvictionView')
 })

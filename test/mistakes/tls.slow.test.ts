@@ -4,6 +4,7 @@ import { PassThrough } from 'node:stream'
 import { connect, type TLSSocket } from 'node:tls'
 import * as node from '@leastwise/identity/node/parts'
 import { noEvictions } from '@leastwise/identity/parts'
+import { createDecisionCache } from '../../packages/identity/src/node/extras/decision-cache/decision-cache.ts'
 import {
   CHECKS,
   DAY_MS,
@@ -173,7 +174,7 @@ decision('a decision cache forgets an old decision', {
   good: { ttlMs: String(DAY_MS) },
   run: (options) => {
     const times = [now, now + HOUR_MS]
-    const cache = node.createDecisionCache({ ...options, clock: { now: () => times.shift()! } })
+    const cache = createDecisionCache({ ...options, clock: { now: () => times.shift()! } })
     cache.recall('peer', 1, () => true)
     return cache.recall('peer', 1, () => false)
   },

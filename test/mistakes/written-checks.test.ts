@@ -2,8 +2,12 @@
 import * as identity from '@leastwise/identity/parts'
 import * as tokens from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
+import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
+import { encodeCfsslRequest } from '../../packages/identity/src/external/cfssl-request.ts'
 import { verifyVouched } from '../../packages/identity/src/external/vouched.ts'
+import { isRootVouchedFor } from '../../packages/identity/src/extras/phased-rotation/vouched-root.ts'
 import { verifyingSigner } from '../../packages/identity/src/issuing/signer-check.ts'
+import { importAuthority } from '../../packages/identity/src/rotation/import-authority.ts'
 import {
   ca,
   clusterId,
@@ -68,14 +72,13 @@ const VERIFICATIONS: Record<string, (verifier: identity.SyncSignatureVerifier) =
   verifyCsr: (verifier) => identity.verifyCsr(worker.csr.pem, verifier),
   selfSignedRoot: (verifier) => identity.selfSignedRoot(nextKey, { ...ports, verifier }),
   openAuthority: (verifier) => identity.openAuthority({ certificate: root, signer: rootKey }, { verifier }),
-  importAuthority: (verifier) => identity.importAuthority({ ...imported, verifier }),
+  importAuthority: (verifier) => importAuthority({ ...imported, verifier }),
   issueCertificate: (verifier) => identity.issueCertificate(ca, worker.csr.pem, worker.grant, { ...ports, verifier }),
   verifyTrustBundleRoots: (verifier) =>
     identity.verifyTrustBundleRoots(identity.parseTrustBundle(root.pem), { now, verifier }),
-  'the list of a root': (verifier) => identity.verifyEvictionList(listOfRoot, { ...trust, verifier, view: viewWith() }),
-  'the list of a manager': (verifier) =>
-    identity.verifyEvictionList(listOfManager, { ...trust, verifier, view: viewWith() }),
-  isRootVouchedFor: (verifier) => identity.isRootVouchedFor(rotating, started, verifier),
+  'the list of a root': (verifier) => verifyEvictionList(listOfRoot, { ...trust, verifier, view: viewWith() }),
+  'the list of a manager': (verifier) => verifyEvictionList(listOfManager, { ...trust, verifier, view: viewWith() }),
+  isRootVouchedFor: (verifier) => isRootVouchedFor(rotating, started, verifier),
   'the answer of an external CA': (verifier) => verifyVouched(worker.leaf, { roots: [root], now, verifier }),
   'the signature of a KMS': (verifier) => verifyingSigner(rootKey, verifier).sign(new Uint8Array(1)),
 }
@@ -146,7 +149,7 @@ it('notEvicted needs whenStale', () => {
 it('no certificate gets a node id of digits, which peers would refuse', async () => {
   const grant = { ...worker.grant, nodeId: identity.parseNodeId('7'.padStart(25, '0')) }
   await expect(identity.issueCertificate(ca, worker.csr, grant, ports)).rejects.toThrow('at least one letter')
-  expect(() => identity.encodeCfsslRequest(worker.csr, grant, { now })).toThrow('at least one letter')
+  expect(() => encodeCfsslRequest(worker.csr, grant, { now })).toThrow('at least one letter')
 })
 
 it.each([

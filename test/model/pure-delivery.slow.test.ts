@@ -17,9 +17,9 @@ import {
   withdraw,
 } from '@leastwise/secrets'
 import { chooseTmpfs } from '@leastwise/secrets/node'
-import { incrementalSet } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { incrementalSet } from '../../packages/secrets/src/assignments/assignment-set.ts'
 import { requires } from '../support/probes.ts'
 import '../support/seeded-laws.ts'
 

@@ -1,6 +1,6 @@
 import type { KeyWrapper, SealedLog } from '@leastwise/raftlog'
-import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../../packages/raftlog/src/entry.ts'
 
 /** An optional capability of an engine. `raft node` means that it can store a hard state and replace entries. */
 export type Capability = 'raft node'

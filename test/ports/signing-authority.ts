@@ -5,13 +5,13 @@ import {
   type ClusterId,
   createCsr,
   type Grant,
-  MIN_LIFETIME_MS,
   parseCsr,
   type Role,
   type SigningAuthority,
   verifyPeer,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { MIN_LIFETIME_MS } from '../../packages/identity/src/issuing/lifetime.ts'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'
 
 /** An authority, and the data that its certificates are verified against. */

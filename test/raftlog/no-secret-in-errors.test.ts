@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
-import { clearWrapper, decodeKeyring, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { clearWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { decodeKeyring } from '../../packages/raftlog/src/keys/keyring.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { crashDisk } from './support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from './support/log-support.ts'

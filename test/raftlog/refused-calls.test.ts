@@ -1,5 +1,6 @@
-import { clearWrapper, createRaftStorage, MAX_ENTRY_BYTES, type SealedLog } from '@leastwise/raftlog/parts'
+import { clearWrapper, createRaftStorage, type SealedLog } from '@leastwise/raftlog/parts'
 import { describe, expect, it, vi } from 'vitest'
+import { MAX_ENTRY_BYTES } from '../../packages/raftlog/src/entry.ts'
 import { crashDisk } from './support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from './support/log-support.ts'
 

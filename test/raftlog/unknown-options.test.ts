@@ -4,6 +4,9 @@ import { Readable } from 'node:stream'
 import * as node from '@leastwise/raftlog/node/parts'
 import * as pure from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { restoreBackup } from '../../packages/raftlog/src/extras/backup/restore-backup.ts'
+import { createSealedLog, openSealedLog } from '../../packages/raftlog/src/log/file-log.ts'
+import { dataKeyCache } from '../../packages/raftlog/src/node/keys/data-key-cache.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const MISSPELT = { sigal: 1 } as never
@@ -22,21 +25,21 @@ describe('an unknown option', () => {
       counterAnchor: () => pure.counterAnchor(MISSPELT),
       createBackup: () => pure.createBackup(pure.memoryLog(), MISSPELT),
       createLog: () => node.createLog(MISSPELT),
-      createSealedLog: () => pure.createSealedLog(MISSPELT),
-      dataKeyCache: () => node.dataKeyCache(MISSPELT),
+      createSealedLog: () => createSealedLog(MISSPELT),
+      dataKeyCache: () => dataKeyCache(MISSPELT),
       headStore: () => pure.headStore(MISSPELT),
       inspectLog: () => pure.inspectLog(MISSPELT),
       kmsWrapper: () => node.kmsWrapper(MISSPELT),
       openEnvelope: () => pure.openEnvelope(MISSPELT),
       openLog: () => node.openLog(MISSPELT),
       openRaftStorage: () => node.openRaftStorage(MISSPELT),
-      openSealedLog: () => pure.openSealedLog(MISSPELT),
+      openSealedLog: () => openSealedLog(MISSPELT),
       passphraseWrapper: () => node.passphraseWrapper('six words that a machine chose', MISSPELT),
       quorumAnchor: () => pure.quorumAnchor([pure.memoryAnchor()], MISSPELT),
       remoteAnchor: () => pure.remoteAnchor(MISSPELT),
       repairDirectory: () => node.repairDirectory(MISSPELT),
       repairLog: () => pure.repairLog(MISSPELT),
-      restoreBackup: () => pure.restoreBackup(noPieces(), MISSPELT),
+      restoreBackup: () => restoreBackup(noPieces(), MISSPELT),
       restoreLog: () => node.restoreLog(noPieces(), MISSPELT),
       splitUnlockKey: () => pure.splitUnlockKey(new Uint8Array(32), MISSPELT),
       tpmCounter: () => node.tpmCounter(MISSPELT),

@@ -14,16 +14,15 @@ import {
   combineShares,
   counterAnchor,
   createBackup,
-  dekId,
   derivedKeyWrapper,
-  encodeAnchorAnswer,
-  encodeAnchorRequest,
-  encodeKeyring,
   memoryLog,
   type SealedLog,
   unlockKeyWrapper,
 } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { encodeAnchorAnswer, encodeAnchorRequest } from '../../packages/raftlog/src/extras/anchors/anchor-messages.ts'
+import { dekId } from '../../packages/raftlog/src/format/data-key.ts'
+import { encodeKeyring } from '../../packages/raftlog/src/keys/keyring.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { crashDisk } from './support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from './support/log-support.ts'

@@ -3,15 +3,14 @@ import {
   type EvictionView,
   evictionsIn,
   IdentityError,
-  mayRenew,
-  member,
   noEvictions,
   notEvicted,
   type PeerIdentity,
   signEvictionList,
-  verifyEvictionList,
-  withEvictionList,
 } from '@leastwise/identity/parts'
+import { withEvictionList } from '../../packages/identity/src/eviction/eviction-view.ts'
+import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
+import { mayRenew, member } from '../../packages/identity/src/verifying/authorizer.ts'
 import type { Change, Order } from './replica.ts'
 import { codeOf, DAY_MS, later, SECOND_MS, type Sim, type SimNode } from './sim.ts'
 import type { BundleKind } from './trust-law.ts'

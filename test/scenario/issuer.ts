@@ -5,11 +5,11 @@ import {
   type ClusterId,
   type FoundedAuthority,
   issueCertificate,
-  issuingPartsOf,
   type NodeRecord,
   openAuthority,
   type SyncSignatureVerifier,
 } from '@leastwise/identity/parts'
+import { issuingPartsOf } from '../../packages/identity/src/rotation/bundles.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import type { Requests } from './requests.ts'
 import { standInSigner } from './stand-in.ts'

@@ -1,9 +1,7 @@
-import { joinBundleAt, joinBundlesOf, type Role } from '@leastwise/identity/parts'
+import type { Role } from '@leastwise/identity/parts'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import {
   createId,
-  createTokenSecret,
-  formatJoinToken,
   hashTokenSecret,
   type JoinToken,
   parseJoinToken,
@@ -12,6 +10,9 @@ import {
   trustDigestOf,
   verifyTrustBundle,
 } from '@leastwise/tokens/parts'
+import { joinBundleAt, joinBundlesOf } from '../../packages/identity/src/rotation/bundles.ts'
+import { formatJoinToken } from '../../packages/tokens/src/join-token.ts'
+import { createTokenSecret } from '../../packages/tokens/src/token-secret.ts'
 import { ask, newNode } from './nodes.ts'
 import { NODES_PER_TOKEN } from './requests.ts'
 import { later, SECOND_MS, type Sim, type SimNode } from './sim.ts'

@@ -1,14 +1,7 @@
-import {
-  createRotationRoster,
-  evictionsDue,
-  formatCertificateChain,
-  listNodes,
-  type NodeId,
-  nodeOf,
-  type RotationMembers,
-  type RotationRoster,
-  stragglersOf,
-} from '@leastwise/identity/parts'
+import { formatCertificateChain, type NodeId, type RotationMembers } from '@leastwise/identity/parts'
+import { createRotationRoster, type RotationRoster } from '../../packages/identity/src/extras/phased-rotation/roster.ts'
+import { evictionsDue, stragglersOf } from '../../packages/identity/src/extras/phased-rotation/stragglers.ts'
+import { listNodes, nodeOf } from '../../packages/identity/src/membership/membership-state.ts'
 import { evictMany } from './evicting.ts'
 import { ask, connect, take, takeBundle } from './nodes.ts'
 import { codeOf, type Leader, later, MINUTE_MS, type RotationFacts, SECOND_MS, type Sim, type SimNode } from './sim.ts'

@@ -1,17 +1,16 @@
 import {
   type Certificate,
   type FoundedAuthority,
-  mayRenew,
-  nodeOf,
   noEvictions,
-  observePresented,
   parseTrustBundle,
   renewalDelay,
-  retryDelay,
-  rotationRootsOf,
-  trustBundleOf,
   verifyPeerSync,
 } from '@leastwise/identity/parts'
+import { observePresented } from '../../packages/identity/src/extras/phased-rotation/observe.ts'
+import { nodeOf } from '../../packages/identity/src/membership/membership-state.ts'
+import { retryDelay } from '../../packages/identity/src/renewal/renewal-schedule.ts'
+import { rotationRootsOf, trustBundleOf } from '../../packages/identity/src/rotation/bundles.ts'
+import { mayRenew } from '../../packages/identity/src/verifying/authorizer.ts'
 import { testNodeId } from '../support/test-authority.ts'
 import { fetchList } from './evicting.ts'
 import type { Issued } from './issuer.ts'

@@ -3,22 +3,22 @@ import {
   type AuthorityCommand,
   type AuthorityEvent,
   type AuthorityState,
-  authorityEvents,
   clusterAuthority,
   type EvictionBook,
   type EvictionCommand,
   type EvictionEvent,
   evictionBook,
-  evictionBookEvents,
   evictionsFrom,
   type FoundedAuthority,
   type Membership,
   type MembershipCommand,
   type MembershipEvent,
   membership,
-  membershipEvents,
 } from '@leastwise/identity/parts'
 import { type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from '@leastwise/tokens/parts'
+import { evictionBookEvents } from '../../packages/identity/src/eviction/eviction-book.ts'
+import { membershipEvents } from '../../packages/identity/src/membership/membership.ts'
+import { authorityEvents } from '../../packages/identity/src/rotation/authority-state.ts'
 
 /** Everything durable of the cluster. */
 export interface ClusterState {

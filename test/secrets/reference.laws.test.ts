@@ -1,13 +1,8 @@
-import {
-  formatReference,
-  MAX_OWNER_ID,
-  parseReference,
-  parseSecretName,
-  type Reference,
-  SecretsError,
-} from '@leastwise/secrets/parts'
+import { type Reference, SecretsError } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { formatReference, MAX_OWNER_ID, parseReference } from '../../packages/secrets/src/reference.ts'
+import { parseSecretName } from '../../packages/secrets/src/secret-name.ts'
 import { codePoint } from '../support/code-point.ts'
 import vectors from '../vectors/secrets/references.json' with { type: 'json' }
 

@@ -1,11 +1,11 @@
+import type { Reference } from '@leastwise/secrets/parts'
+import { describe, expect, it } from 'vitest'
 import {
   formatReference,
   MAX_REFERENCE_LENGTH,
   MAX_TARGET_BYTES,
   parseReference,
-  type Reference,
-} from '@leastwise/secrets/parts'
-import { describe, expect, it } from 'vitest'
+} from '../../packages/secrets/src/reference.ts'
 import vectors from '../vectors/secrets/references.json' with { type: 'json' }
 
 describe('parseReference', () => {

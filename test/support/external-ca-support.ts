@@ -5,6 +5,7 @@ import { createServer, type Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { TLSSocket } from 'node:tls'
+import { issueOperatorCertificate } from '@leastwise/identity/internal'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -16,14 +17,13 @@ import {
 import {
   type Certificate,
   issueCertificate,
-  issueOperatorCertificate,
-  OPERATOR_PROFILE,
   parseCertificate,
   parseClusterId,
   parseCsr,
   parseNodeId,
   type Role,
 } from '@leastwise/identity/parts'
+import { OPERATOR_PROFILE } from '../../packages/identity/src/external/external-authority.ts'
 import { altNames, ipName } from '../identity/support/external-support.ts'
 import {
   authorityKeyId,

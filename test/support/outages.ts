@@ -10,11 +10,11 @@ import {
   systemClock,
   systemPorts,
 } from '@leastwise/identity/node'
-import { localAuthority } from '@leastwise/identity/parts'
 import { openSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { onTestFinished, vi } from 'vitest'
 import { readEntries, readSignedList } from '../../packages/identity/src/eviction/list-codec.ts'
+import { localAuthority } from '../../packages/identity/src/external/signing-authority.ts'
 import { watchWarnings } from '../identity/blocks/protocol/support.ts'
 import { MINUTE, runningClock } from '../identity/blocks/running-clock.ts'
 import { newCsr, newGrant } from '../identity/blocks/support.ts'

@@ -1,8 +1,6 @@
 import {
   createId,
-  formatJoinToken,
   formatUnlockKey,
-  parseId,
   parseJoinToken,
   parseUnlockKey,
   TokenError,
@@ -11,6 +9,8 @@ import {
 } from '@leastwise/tokens/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { parseId } from '../../packages/tokens/src/id.ts'
+import { formatJoinToken } from '../../packages/tokens/src/join-token.ts'
 import { codePoint } from '../support/code-point.ts'
 import { engineVectors, joinTokenVectors, toHex } from './vectors.ts'
 

@@ -1,5 +1,6 @@
-import { createId, parseId } from '@leastwise/tokens/parts'
+import { createId } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
+import { parseId } from '../../packages/tokens/src/id.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { engineVectors, fromHex, idVectors } from './vectors.ts'
 

@@ -1,12 +1,7 @@
-import {
-  createJoinToken,
-  formatJoinToken,
-  MAX_JOIN_TOKEN_CHARS,
-  parseJoinToken,
-  TokenError,
-  TokenSecret,
-} from '@leastwise/tokens/internal'
+import { MAX_JOIN_TOKEN_CHARS } from '@leastwise/base'
+import { createJoinToken, parseJoinToken, TokenError, TokenSecret } from '@leastwise/tokens/internal'
 import { describe, expect, it } from 'vitest'
+import { formatJoinToken } from '../../packages/tokens/src/join-token.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { engineVectors, fromHex, joinTokenVectors, toHex } from './vectors.ts'
 

@@ -3,16 +3,16 @@ import { mkdirSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { findLeaks } from '@leastwise/tokens'
-import {
-  type FileFinding,
-  MAX_SCANNED_FILE_BYTES,
-  type ScanFilesOptions,
-  scanFiles,
-} from '@leastwise/tokens/node/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { byteReader } from '../../packages/tokens/src/node/extras/leak-scanner/leak-byte-reader.ts'
 import { createByteScanner } from '../../packages/tokens/src/node/extras/leak-scanner/leak-bytes.ts'
+import {
+  MAX_SCANNED_FILE_BYTES,
+  type ScanFilesOptions,
+  scanFiles,
+} from '../../packages/tokens/src/node/extras/leak-scanner/leak-files.ts'
+import type { FileFinding } from '../../packages/tokens/src/node/extras/leak-scanner/leak-finding.ts'
 import { codePoint } from '../support/code-point.ts'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'

@@ -1,15 +1,9 @@
 import { splitUnlockKey } from '@leastwise/raftlog'
-import {
-  createLeakScanner,
-  findLeaks,
-  formatJoinToken,
-  formatUnlockKey,
-  redact,
-  TokenSecret,
-  UnlockKey,
-} from '@leastwise/tokens/parts'
+import { findLeaks, formatUnlockKey, redact, TokenSecret, UnlockKey } from '@leastwise/tokens/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { createLeakScanner } from '../../packages/tokens/src/extras/leak-scanner/leak-scanner.ts'
+import { formatJoinToken } from '../../packages/tokens/src/join-token.ts'
 import { codePoint } from '../support/code-point.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { naiveScan } from './leak-support.ts'

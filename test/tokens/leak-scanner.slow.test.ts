@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
-import { createLeakScanner, findLeaks, parseJoinToken, parseUnlockKey, redact } from '@leastwise/tokens/internal'
+import { findLeaks, parseJoinToken, parseUnlockKey, redact } from '@leastwise/tokens/internal'
 import { describe, expect, it } from 'vitest'
+import { createLeakScanner } from '../../packages/tokens/src/extras/leak-scanner/leak-scanner.ts'
 import {
   DIGEST,
   KEYS,

@@ -1,12 +1,6 @@
 import {
-  EXHAUSTED_KEPT_MS,
   findToken,
   listTokens,
-  MAX_PRUNED_AT_ONCE,
-  MAX_TOKEN_TTL_MS,
-  MAX_TOKEN_USES,
-  MAX_TOKENS,
-  MIN_REDEMPTIONS_REMEMBERED,
   redemptionOf,
   type TokenCommand,
   type TokenError,
@@ -14,6 +8,14 @@ import {
   tokenRegistry,
 } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
+import {
+  EXHAUSTED_KEPT_MS,
+  MAX_PRUNED_AT_ONCE,
+  MAX_TOKEN_TTL_MS,
+  MAX_TOKEN_USES,
+  MAX_TOKENS,
+  MIN_REDEMPTIONS_REMEMBERED,
+} from '../../packages/tokens/src/limits.ts'
 import { after, applyAll, DAY, hash, id, key, MINUTE, mint, NOW, next, nodeId, redeem } from './registry-support.ts'
 
 const { decide, evolve, initial } = tokenRegistry

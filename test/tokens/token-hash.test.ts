@@ -1,6 +1,7 @@
 import { systemDigest } from '@leastwise/tokens/node'
-import { hashPublicKey, hashTokenSecret, TokenSecret } from '@leastwise/tokens/parts'
+import { hashTokenSecret, TokenSecret } from '@leastwise/tokens/parts'
 import { expect, it } from 'vitest'
+import { hashPublicKey } from '../../packages/tokens/src/token-hash.ts'
 import { fromHex, tokenHashVectors } from './vectors.ts'
 
 it.each(tokenHashVectors)('the hash of secret $secretHex is $hash', ({ secretHex, hash }) => {

@@ -1,11 +1,6 @@
-import {
-  createUnlockKey,
-  formatUnlockKey,
-  parseUnlockKey,
-  UNLOCK_KEY_BYTES,
-  UnlockKey,
-} from '@leastwise/tokens/internal'
+import { createUnlockKey, formatUnlockKey, parseUnlockKey, UnlockKey } from '@leastwise/tokens/internal'
 import { describe, expect, it } from 'vitest'
+import { UNLOCK_KEY_BYTES } from '../../packages/tokens/src/unlock-key.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { engineVectors, fromHex, toHex, unlockKeyVectors } from './vectors.ts'
 

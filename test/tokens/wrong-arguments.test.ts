@@ -4,11 +4,9 @@ import {
   createJoinToken,
   findLeaks,
   findToken,
-  formatJoinToken,
   formatUnlockKey,
   hashTokenSecret,
   listTokens,
-  parseId,
   redemptionOf,
   TokenSecret,
   tokenRegistry,
@@ -16,6 +14,8 @@ import {
   verifyTrustBundle,
 } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
+import { parseId } from '../../packages/tokens/src/id.ts'
+import { formatJoinToken } from '../../packages/tokens/src/join-token.ts'
 
 /** Passes a value that the compiler would refuse, as plain JavaScript can. */
 const wrong = (value: unknown): never => value as never

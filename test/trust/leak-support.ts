@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node/parts'
+import { clearWrapper } from '@leastwise/identity/node/internal'
 import { admit, createTrust } from '@leastwise/trust'
 import { createPublisher, openPublisher, systemTrust } from '@leastwise/trust/node'
 import { canonicalJson } from '../../packages/trust/src/json/canonical-json.ts'

@@ -1,9 +1,10 @@
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { clearWrapper, createNodeKey } from '@leastwise/identity/node/parts'
+import { createNodeKey } from '@leastwise/identity/node/parts'
 import { unlockKeyWrapper } from '@leastwise/raftlog'
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
+import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
 import { admit, createTrust, findTarget, openTrust, type Task, type Trust } from '../../packages/trust/src/index.ts'
 import {
   createPublisher,

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node/parts'
 import { createTrust } from '@leastwise/trust'
 import { directorySource, openPublisher, openReaderKey, systemTrust } from '@leastwise/trust/node'
 import { expect, it } from 'vitest'
+import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { writeFiles } from './sealing-support.ts'
 

@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node/parts'
+import { clearWrapper } from '@leastwise/identity/node/internal'
 import { createTrust, type Repository } from '@leastwise/trust'
 import {
   createPublisher,

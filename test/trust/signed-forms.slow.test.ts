@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
+import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
 import {
   admit,
   createTrust,

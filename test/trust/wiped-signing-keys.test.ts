@@ -1,5 +1,6 @@
-import { clearWrapper, exportPrivateKey } from '@leastwise/identity/node/parts'
+import { exportPrivateKey } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
+import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
 import { signingKeys } from '../../packages/trust/src/node/signing-keys.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { watchBuffers } from '../support/watched-buffers.ts'

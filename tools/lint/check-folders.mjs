@@ -9,7 +9,7 @@ import { pathsBelow } from '../portable.mjs'
 
 const PACKAGES = ['base', 'identity', 'raftlog', 'secrets', 'tokens']
 /** A list of exports names files of all folders, wherever it lies. */
-const EXPORT_LIST = /\/(index|parts|internal|deprecated|former-names)\.ts$/
+const EXPORT_LIST = /\/(index|parts|internal)\.ts$/
 
 /** For each folder, the other folders that it imports, each with one of those imports as an example. */
 function readFolderImports(root) {

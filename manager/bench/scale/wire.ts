@@ -1,6 +1,6 @@
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { connect as connectTls, type SecureContext } from 'node:tls'
-import { openTunnel } from '@leastwise/swarm/node'
+import { openTunnel } from '@leastwise/swarm/node/internal'
 
 /** The fields of a message that have bytes or text, by number; of a repeated one the last. */
 type Fields = ReadonlyMap<number, Buffer>

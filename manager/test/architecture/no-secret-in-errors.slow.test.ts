@@ -4,6 +4,7 @@ import * as swarmNode from '@leastwise/swarm/node'
 import { systemRandom } from '@leastwise/tokens/node'
 import * as tokens from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
+import { inCluster, member } from '../../../packages/identity/src/verifying/authorizer.ts'
 import {
   leaksIn,
   MARK,
@@ -12,12 +13,15 @@ import {
   testTextParsers,
 } from '../../../test/architecture/marked-errors.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
+import { parseManagerAddress } from '../../packages/swarm/src/client/address.ts'
+import { fetchTrustBundle } from '../../packages/swarm/src/node/client/trust-bundle.ts'
+import { wireStatusOf } from '../../packages/swarm/src/wire/status.ts'
 
 const NOW = Date.UTC(2026, 10, 21, 12)
 const cluster = await testCluster({ now: NOW })
 
 describe('a parser', () => {
-  testTextParsers([['parseManagerAddress', '192.0.2.1:2377', swarm.parseManagerAddress]])
+  testTextParsers([['parseManagerAddress', '192.0.2.1:2377', parseManagerAddress]])
 })
 
 describe('what goes over the wire', () => {
@@ -45,7 +49,7 @@ describe('what goes over the wire', () => {
         }),
     )
     await refusedInSilence(
-      async () => await swarmNode.fetchTrustBundle({ address: '127.0.0.1:1', token: markedToken, clock, signal }),
+      async () => await fetchTrustBundle({ address: '127.0.0.1:1', token: markedToken, clock, signal }),
     )
   })
 
@@ -59,7 +63,7 @@ describe('what goes over the wire', () => {
     ]) {
       // Messages of our own errors are proven silent above; what others threw stays inside.
       const own = error instanceof swarm.SwarmError || error instanceof tokens.TokenError
-      const { message, code } = swarm.wireStatusOf(error)
+      const { message, code } = wireStatusOf(error)
       expect(leaksIn(own ? code : `${message} ${code}`)).toEqual([])
     }
   })
@@ -67,8 +71,8 @@ describe('what goes over the wire', () => {
   it('a caller is refused without a word of who it claims to be', async () => {
     const peer = { nodeId: MARK, clusterId: MARK, role: 'worker', serial: MARK } as never
     const evicted = identity.allOf(
-      identity.inCluster(cluster.clusterId),
-      identity.member(() => identity.membership.initial),
+      inCluster(cluster.clusterId),
+      member(() => identity.membership.initial),
     )
     await refusedInSilence(() => {
       swarm.checkAccess('docker.swarmkit.v1.CA/GetUnlockKey', peer, { authorize: () => undefined })

@@ -1,6 +1,7 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity/parts'
+import { parseNodeSubject } from '@leastwise/identity/internal'
+import { parseCertificateChain } from '@leastwise/identity/parts'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { openManagerLink } from '@leastwise/swarm/node'
 import { afterAll, beforeAll, expect, it } from 'vitest'

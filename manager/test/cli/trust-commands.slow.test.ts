@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node/parts'
+import { clearWrapper } from '@leastwise/identity/node/internal'
 import { createPublisher, type PublisherStatus } from '@leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'

@@ -17,6 +17,7 @@ import { isAnswered } from '../../../test/mistakes/support/grpc-calls.ts'
 import { pass } from '../../../test/mistakes/support/mistakes.ts'
 import { isServed, listen, respond } from '../../../test/mistakes/support/network.ts'
 import { checkAccess, isAuthorized } from '../../packages/swarm/src/access.ts'
+import { createLocalSwarmServer } from '../../packages/swarm/src/node/server/local-server.ts'
 import { openAgents } from './support/agents.ts'
 
 const { manager, web, shop } = await openAgents()
@@ -50,7 +51,7 @@ async function callSwarm(checks: Partial<swarm.SwarmServerOptions>, linkChecks: 
 }
 
 async function callLocalSwarm(checks: Partial<swarm.SwarmServerOptions>): Promise<unknown> {
-  using link = swarm.createLocalSwarmServer('local', swarmOptions(checks)).openLink(asWorker)
+  using link = createLocalSwarmServer('local', swarmOptions(checks)).openLink(asWorker)
   return await link.ca.getRootCACertificate({})
 }
 

@@ -7,7 +7,6 @@ import { externalRoot } from '@leastwise/cluster/root'
 import { systemClock as clock, memoryStore } from '@leastwise/identity/node/parts'
 import { allowRoles, issueCertificate } from '@leastwise/identity/parts'
 import { createSessionRegistry, createSwarmRoutes } from '@leastwise/swarm'
-import { createLocalSwarmServer } from '@leastwise/swarm/node'
 import { expect, it, vi } from 'vitest'
 import { URL_1 } from '../../../test/identity/support/external-support.ts'
 import { ca, manager, ports, random, root, worker } from '../../../test/mistakes/support/cluster.ts'
@@ -15,6 +14,7 @@ import { describeKeptCommands } from '../../../test/mistakes/support/kept-comman
 import { pass, refuse } from '../../../test/mistakes/support/mistakes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { createIdentityFile, readIdentityFile } from '../../packages/operator/src/identity-file.ts'
+import { createLocalSwarmServer } from '../../packages/swarm/src/node/server/local-server.ts'
 
 it("a client follows its operator's renewal in place, and never becomes another operator", async () => {
   let address = ''

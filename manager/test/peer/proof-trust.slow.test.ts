@@ -11,6 +11,7 @@ import { getEventListeners } from 'node:events'
 import { join } from 'node:path'
 import { loadCredentials, type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
+import { createPendingKey } from '@leastwise/identity/node/internal'
 import { openKeyFile, systemClock, systemDigest, systemVerifier } from '@leastwise/identity/node/parts'
 import {
   holdEvictions,
@@ -19,7 +20,6 @@ import {
   parseTrustBundle,
   verifyPeerSync,
 } from '@leastwise/identity/parts'
-import { createPendingKey } from '@leastwise/swarm/node'
 import { CompactSign, decodeJwt, decodeProtectedHeader, EmbeddedJWK, jwtVerify } from 'jose'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'

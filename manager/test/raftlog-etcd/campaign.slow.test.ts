@@ -1,7 +1,8 @@
-import { createSharedLog, type EtcdClient, EtcdLogError, memoryEtcd, openSharedLog } from '@leastwise/raftlog-etcd'
+import { type EtcdClient, EtcdLogError, memoryEtcd } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
 import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
 import { manualClock } from '../../../test/support/manual-clock.ts'
+import { createSharedLog, openSharedLog } from '../../packages/raftlog-etcd/src/open-shared-log.ts'
 import { testCluster } from './etcd-support.ts'
 
 const TTL_MS = 10_000

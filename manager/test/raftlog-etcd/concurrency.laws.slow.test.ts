@@ -1,7 +1,7 @@
-import { createSharedLog, openSharedLog } from '@leastwise/raftlog-etcd'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readAll } from '../../../test/raftlog/support/log-support.ts'
+import { createSharedLog, openSharedLog } from '../../packages/raftlog-etcd/src/open-shared-log.ts'
 import { testCluster } from './etcd-support.ts'
 import { type Fate, faultyClient } from './faulty-client.ts'
 import { violations } from './history.ts'

@@ -2,16 +2,15 @@ import type { Clock } from '@leastwise/raftlog'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import {
   createMemberKey,
-  createSharedLog,
   type EtcdClient,
   type MemberKey,
   type MemoryEtcd,
   memoryEtcd,
-  openSharedLog,
   type SharedLog,
   type SharedLogParts,
 } from '@leastwise/raftlog-etcd'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
+import { createSharedLog, openSharedLog } from '../../packages/raftlog-etcd/src/open-shared-log.ts'
 
 export const CLUSTER = 'cluster-1'
 export const LOG = 'managers'

@@ -1,10 +1,12 @@
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import { type CipherSuite, dekId } from '@leastwise/raftlog/parts'
-import { type EtcdClient, EtcdLogError, type KeyPin, openMemberKey, openSharedLog } from '@leastwise/raftlog-etcd'
+import type { CipherSuite } from '@leastwise/raftlog/parts'
+import { type EtcdClient, EtcdLogError, type KeyPin, openMemberKey } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
+import { dekId } from '../../../packages/raftlog/src/format/data-key.ts'
 import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
 import { openRoster } from '../../packages/raftlog-etcd/src/keys/roster.ts'
 import { decodeValue } from '../../packages/raftlog-etcd/src/keys/sealed-value.ts'
+import { openSharedLog } from '../../packages/raftlog-etcd/src/open-shared-log.ts'
 import { CLUSTER, LOG, testCluster } from './etcd-support.ts'
 
 const call = { signal: new AbortController().signal }

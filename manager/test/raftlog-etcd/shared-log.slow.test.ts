@@ -1,13 +1,9 @@
 import { inspect } from 'node:util'
-import {
-  createSharedLog,
-  type EtcdClient,
-  EtcdLogError,
-  MAX_SHARED_APPEND_BYTES,
-  openSharedLog,
-} from '@leastwise/raftlog-etcd'
+import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
 import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { createSharedLog, openSharedLog } from '../../packages/raftlog-etcd/src/open-shared-log.ts'
+import { MAX_SHARED_APPEND_BYTES } from '../../packages/raftlog-etcd/src/shared-rules.ts'
 import { CLUSTER, type Cluster, LOG, testCluster } from './etcd-support.ts'
 import { type Fate, faultyClient } from './faulty-client.ts'
 

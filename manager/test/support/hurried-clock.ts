@@ -1,6 +1,6 @@
 import { systemClock } from '@leastwise/identity/node'
-import type { Clock } from '@leastwise/swarm'
-import { CALL_TIMEOUT_MS } from '@leastwise/swarm/node'
+import { CALL_TIMEOUT_MS } from '../../packages/swarm/src/node/client/manager-link.ts'
+import type { Clock } from '../../packages/swarm/src/ports.ts'
 
 /** Longer pauses are those before a renewal; hurried, a node would renew again and again. */
 const LONGEST_HURRIED_MS = 60_000

@@ -1,18 +1,18 @@
 import { systemClock, systemRandom } from '@leastwise/identity/node'
+import type { PendingKey } from '@leastwise/identity/node/internal'
 import type { HeldEvictions } from '@leastwise/identity/parts'
 import type {
   AgentEvent,
   AssignmentSet,
-  Clock,
   NodeCredentials,
   NodeDescription,
-  RandomSource,
   SecretReportQueue,
   TaskStatusUpdate,
   Worker,
 } from '@leastwise/swarm'
-import { type PendingKey, runAgent } from '@leastwise/swarm/node'
+import { runAgent } from '@leastwise/swarm/node'
 import { onTestFinished } from 'vitest'
+import type { Clock, RandomSource } from '../../packages/swarm/src/ports.ts'
 
 export const DESCRIPTION: NodeDescription = {
   hostname: 'test-node',

@@ -5,11 +5,9 @@ import type { ConnectRouter } from '@connectrpc/connect'
 import { peerOf, serverContextOptions, systemClock, systemDigest, systemRandom } from '@leastwise/identity/node/parts'
 import { type Authorizer, allOf } from '@leastwise/identity/parts'
 import {
-  type Clock,
   createSessionRegistry,
   createSwarmRoutes,
   type EvictionsPort,
-  formatManagerAddress,
   type LogBroker,
   type MetadataPort,
   type NodeCredentials,
@@ -26,6 +24,8 @@ import {
   type TestNodeOptions,
   testCluster,
 } from '../../../test/support/test-authority.ts'
+import { formatManagerAddress } from '../../packages/swarm/src/client/address.ts'
+import type { Clock } from '../../packages/swarm/src/ports.ts'
 import { type FakeManager, fakeManager } from './swarm-fake.ts'
 
 /** A manager that listens on loopback, in this process. */

@@ -1,6 +1,7 @@
-import { createSessionRegistry, RIVAL_WAIT_MS, type Session } from '@leastwise/swarm'
+import { createSessionRegistry, type Session } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
+import { RIVAL_WAIT_MS } from '../../packages/swarm/src/manager/sessions.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
 import { startManager } from '../support/swarm-server.ts'
 

@@ -4,19 +4,20 @@ import { ConnectError } from '@connectrpc/connect'
 import { IdentityError, parseCertificateChain } from '@leastwise/identity'
 import { systemClock, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
-  createEvictionPublisher,
   type EvictionBook,
   evictionBook,
   type HeldEvictions,
   holdEvictions,
-  isNodeEvicted,
   type ListSigner,
 } from '@leastwise/identity/parts'
-import type { Clock, EvictionsPort } from '@leastwise/swarm'
+import type { EvictionsPort } from '@leastwise/swarm'
 import { type LinkTrust, openManagerLink } from '@leastwise/swarm/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { isNodeEvicted } from '../../../packages/identity/src/eviction/eviction-set.ts'
+import { createEvictionPublisher } from '../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
 import { bookWith, ofNode, signerOf } from '../../../test/identity/support/eviction-support.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../test/support/test-authority.ts'
+import type { Clock } from '../../packages/swarm/src/ports.ts'
 import { hurriedClock } from '../support/hurried-clock.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
 import { type RunningManager, startManager } from '../support/swarm-server.ts'

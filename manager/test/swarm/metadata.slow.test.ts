@@ -1,6 +1,7 @@
 import type { MetadataPort } from '@leastwise/swarm'
-import { openManagerLink, readMetadata } from '@leastwise/swarm/node'
+import { openManagerLink } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
+import { readMetadata } from '../../packages/swarm/src/node/client/read-metadata.ts'
 import { startManager } from '../support/swarm-server.ts'
 
 const partsOf = (...parts: readonly Uint8Array[]): MetadataPort => ({

@@ -1,10 +1,11 @@
 import { connect as tlsConnect } from 'node:tls'
 import { fromBinary } from '@bufbuild/protobuf'
 import { clientContextOptions, systemClock } from '@leastwise/identity/node/parts'
-import type { Clock, NodeCredentials } from '@leastwise/swarm'
+import type { NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { SessionMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { NodeRole } from '../../packages/swarm/src/gen/docker/swarmkit/v1/node_pb.ts'
+import type { Clock } from '../../packages/swarm/src/ports.ts'
 import { field, openCall, rawCall, rawHttp2, rawTls } from '../support/swarm-raw.ts'
 import { startManager } from '../support/swarm-server.ts'
 

@@ -1,8 +1,9 @@
 import { systemRandom } from '@leastwise/identity/node'
-import { createSessionRegistry, MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '@leastwise/swarm'
+import { createSessionRegistry } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createRegistrationRateLimit } from '../../packages/swarm/src/client/registration-pace.ts'
+import { MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '../../packages/swarm/src/manager/sessions.ts'
 
 const START = Date.UTC(2026, 10, 22)
 

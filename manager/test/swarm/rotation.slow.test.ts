@@ -1,18 +1,13 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { formatCertificateChain } from '@leastwise/identity'
-import {
-  secureContextOptions,
-  serverContextOptions,
-  systemClock,
-  systemDigest,
-  systemRandom,
-} from '@leastwise/identity/node/parts'
-import { TRUST_DIGEST_HEADER } from '@leastwise/swarm'
+import { serverContextOptions, systemClock, systemDigest, systemRandom } from '@leastwise/identity/node/parts'
 import { joinCluster } from '@leastwise/swarm/node'
 import { trustDigestOf } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
+import { secureContextOptions } from '../../../packages/identity/src/node/tls/tls-options.ts'
 import { dockerCrossed, rootOfCluster } from '../../../test/identity/support/rotation-support.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
+import { TRUST_DIGEST_HEADER } from '../../packages/swarm/src/wire/trust-digest-header.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
 import { type RunningManager, startManager, tokenFor } from '../support/swarm-server.ts'
 

@@ -1,6 +1,6 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf'
 import { clientContextOptions, systemRandom } from '@leastwise/identity/node/parts'
-import { createSessionRegistry, HEARTBEAT_PERIOD_MS, SwarmError } from '@leastwise/swarm'
+import { createSessionRegistry, SwarmError } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { manualClock } from '../../../test/support/manual-clock.ts'
@@ -9,6 +9,7 @@ import {
   SessionMessageSchema,
   SessionRequestSchema,
 } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
+import { HEARTBEAT_PERIOD_MS } from '../../packages/swarm/src/manager/sessions.ts'
 import { field, openCall, rawCall, rawHttp2 } from '../support/swarm-raw.ts'
 import { startManager } from '../support/swarm-server.ts'
 

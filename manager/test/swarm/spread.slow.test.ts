@@ -1,17 +1,16 @@
 import { systemClock } from '@leastwise/identity/node'
-import {
-  type Clock,
-  createSessionRegistry,
-  HEARTBEAT_PERIOD_MS,
-  HEARTBEAT_SPREAD_MS,
-  MAX_REGISTRATIONS,
-  type RandomSource,
-  REGISTRATION_WINDOW_MS,
-} from '@leastwise/swarm'
+import { createSessionRegistry } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
 import { createHeartbeatPauseChooser } from '../../packages/swarm/src/client/heartbeat-pause.ts'
+import {
+  HEARTBEAT_PERIOD_MS,
+  HEARTBEAT_SPREAD_MS,
+  MAX_REGISTRATIONS,
+  REGISTRATION_WINDOW_MS,
+} from '../../packages/swarm/src/manager/sessions.ts'
+import type { Clock, RandomSource } from '../../packages/swarm/src/ports.ts'
 import { hurriedClock } from '../support/hurried-clock.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
 import { startManager } from '../support/swarm-server.ts'

@@ -1,9 +1,9 @@
 import { inspect } from 'node:util'
 import { Code, ConnectError } from '@connectrpc/connect'
-import { CODE_TRAILER, SWARM_ERROR_CODES, SwarmError, wireStatusOf } from '@leastwise/swarm'
+import { SWARM_ERROR_CODES, SwarmError } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { toManagerCallError } from '../../packages/swarm/src/wire/call-errors.ts'
-import { toConnectError } from '../../packages/swarm/src/wire/status.ts'
+import { CODE_TRAILER, toConnectError, wireStatusOf } from '../../packages/swarm/src/wire/status.ts'
 
 const MARK = 'marked-secret-5d1e'
 

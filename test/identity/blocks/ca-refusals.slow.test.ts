@@ -9,18 +9,12 @@ import {
   systemRandom,
   systemVerifier,
 } from '@leastwise/identity/node'
-import {
-  type Authority,
-  createCsr,
-  EVICTION_MARGIN_MS,
-  IdentityError,
-  localAuthority,
-  nodeOf,
-  openAuthority,
-  parseCertificate,
-} from '@leastwise/identity/parts'
+import { type Authority, createCsr, IdentityError, openAuthority, parseCertificate } from '@leastwise/identity/parts'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { rootProblem } from '../../../packages/identity/src/certificate/issuer-rules.ts'
+import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
+import { EVICTION_MARGIN_MS } from '../../../packages/identity/src/membership/membership.ts'
+import { nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
 import { type CaEvent, type CaState, NO_CA } from '../../../packages/identity/src/node/blocks/ca/ca-events.ts'
 import { openIssuers } from '../../../packages/identity/src/node/blocks/ca/ca-issuers.ts'
 import { openCaLog } from '../../../packages/identity/src/node/blocks/ca/ca-log.ts'

@@ -8,13 +8,13 @@ import {
   createNodeKey,
   exportPrivateKey,
   type Identity,
-  secureContextOptions,
   systemDigest,
   systemRandom,
   systemVerifier,
 } from '@leastwise/identity/node/parts'
 import { type ClusterId, createCsr, issueCertificate, type NodeId, parseCertificate } from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
+import { secureContextOptions } from '../../../packages/identity/src/node/tls/tls-options.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { authorityKeyId, CA, forge, LEAF, subjectKeyId, twinOf } from '../support/forge.ts'
 import { askGrpc, clientOn, serveCalls } from './grpc-support.ts'

@@ -8,8 +8,9 @@ import {
   systemRandom,
   systemVerifier,
 } from '@leastwise/identity/node'
-import { localAuthority, parseZone, type SigningAuthority, selfSignedRoot } from '@leastwise/identity/parts'
+import { parseZone, type SigningAuthority, selfSignedRoot } from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
+import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
 import { listSignerId } from '../../../packages/identity/src/node/blocks/list-roots.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { ask, followUntil, memoryCa, newCsr, newGrant, renewingManager, serve, wrong } from './support.ts'

@@ -1,6 +1,7 @@
 import { memoryStore, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { localAuthority, parseCertificate } from '@leastwise/identity/parts'
+import { parseCertificate } from '@leastwise/identity/parts'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { memoryCa, newCsr, newGrant } from './support.ts'

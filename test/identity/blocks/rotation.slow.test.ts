@@ -15,7 +15,6 @@ import {
 } from '@leastwise/identity/node'
 import {
   createCsr,
-  crossSignRoot,
   issueCertificate,
   openAuthority,
   parseCertificate,
@@ -27,6 +26,7 @@ import {
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { encodeListRoots } from '../../../packages/identity/src/node/blocks/list-roots.ts'
+import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'

@@ -1,12 +1,7 @@
-import {
-  formatCertificateChain,
-  MAX_CERTIFICATE_BYTES,
-  MAX_CHAIN_CERTIFICATES,
-  parseCertificate,
-  parseCertificateChain,
-} from '@leastwise/identity/internal'
+import { formatCertificateChain, parseCertificate, parseCertificateChain } from '@leastwise/identity/internal'
 import { createNodeKey } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
+import { MAX_CERTIFICATE_BYTES } from '../../../packages/identity/src/certificate/certificate.ts'
 import {
   encodeBitString,
   encodeElement,
@@ -15,6 +10,7 @@ import {
   encodeText,
   encodeUnsigned,
 } from '../../../packages/identity/src/der/writer.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../../../packages/identity/src/verifying/chain.ts'
 import {
   authorityKeyId,
   basicConstraints,

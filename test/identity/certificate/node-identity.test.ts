@@ -1,8 +1,8 @@
-import { parseCertificate, parseClusterId, parseNodeId, parseNodeSubject } from '@leastwise/identity/parts'
+import { parseCertificate, parseClusterId, parseNodeId } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readName } from '../../../packages/identity/src/certificate/name.ts'
-import { encodeNodeSubject } from '../../../packages/identity/src/certificate/node-identity.ts'
+import { encodeNodeSubject, parseNodeSubject } from '../../../packages/identity/src/certificate/node-identity.ts'
 import { openDer } from '../../../packages/identity/src/der/reader.ts'
 import { codeOf, ENGINES } from '../support/forge.ts'
 

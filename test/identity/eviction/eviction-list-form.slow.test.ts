@@ -1,23 +1,16 @@
 import { systemDigest as digest, openSigner, systemVerifier as verifier } from '@leastwise/identity/node'
-import {
-  type EvictionView,
-  holdEvictions,
-  MAX_BACKDATE_MS,
-  MAX_CERTIFICATE_BYTES,
-  MAX_CHAIN_CERTIFICATES,
-  MAX_EVICTION_LIST_LIFETIME_MS,
-  MAX_EVICTIONS,
-  noEvictions,
-  verifyEvictionList,
-} from '@leastwise/identity/parts'
+import { type EvictionView, holdEvictions, noEvictions } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { signatureAlgorithmOf } from '../../../packages/identity/src/certificate/algorithms.ts'
+import { MAX_CERTIFICATE_BYTES } from '../../../packages/identity/src/certificate/certificate.ts'
 import { type CertificateEviction, placeOfSerial } from '../../../packages/identity/src/eviction/eviction.ts'
+import { MAX_EVICTIONS } from '../../../packages/identity/src/eviction/eviction-book.ts'
 import { encodeEviction } from '../../../packages/identity/src/eviction/eviction-codec.ts'
 import {
   appendSignature,
   encodeUnsigned,
   type ListHead,
+  MAX_EVICTION_LIST_LIFETIME_MS,
   readEntries,
   readSignedList,
   signedBytes,
@@ -28,6 +21,9 @@ import {
   type PartDigests,
   withPart,
 } from '../../../packages/identity/src/eviction/list-parts.ts'
+import { verifyEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
+import { MAX_BACKDATE_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../../../packages/identity/src/verifying/chain.ts'
 import { type TestCluster, testCluster, testClusterId } from '../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 10, 22)

@@ -6,17 +6,18 @@ import {
   type EvictionList,
   type EvictionView,
   formatCertificateChain,
-  isNodeEvicted,
-  MAX_EVICTION_LIST_BYTES,
-  MAX_EVICTION_LIST_LIFETIME_MS,
   noEvictions,
   signEvictionList,
-  verifyEvictionList,
-  withEvictionList,
-  withEvictions,
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { isNodeEvicted, withEvictions } from '../../../packages/identity/src/eviction/eviction-set.ts'
+import { withEvictionList } from '../../../packages/identity/src/eviction/eviction-view.ts'
+import {
+  MAX_EVICTION_LIST_BYTES,
+  MAX_EVICTION_LIST_LIFETIME_MS,
+} from '../../../packages/identity/src/eviction/list-codec.ts'
+import { verifyEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
 import { rememberingVerifier } from '../../support/remembering-verifier.ts'
 import {
   type TestCluster,

@@ -1,22 +1,21 @@
 import { inspect } from 'node:util'
 import { systemDigest, systemRandom } from '@leastwise/identity/node'
 import {
-  createEvictionPublisher,
   type Eviction,
   type EvictionBook,
   type EvictionIntake,
   evictionBook,
   type HeldEvictions,
   holdEvictions,
-  isNodeEvicted,
   parseNodeId,
-  verifyEvictionList,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { placeOf, targetOf } from '../../../packages/identity/src/eviction/eviction.ts'
 import { encodeEviction } from '../../../packages/identity/src/eviction/eviction-codec.ts'
+import { isNodeEvicted } from '../../../packages/identity/src/eviction/eviction-set.ts'
 import { cutIntoParts, MAX_PART_BYTES, noParts, withPart } from '../../../packages/identity/src/eviction/list-parts.ts'
-import { signList } from '../../../packages/identity/src/eviction/signed-list.ts'
+import { signList, verifyEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
+import { createEvictionPublisher } from '../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { rememberingVerifier } from '../../support/remembering-verifier.ts'
 import { type TestCluster, type TestNode, testCluster } from '../../support/test-authority.ts'

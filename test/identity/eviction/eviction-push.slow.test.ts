@@ -1,25 +1,28 @@
 import { inspect } from 'node:util'
 import { systemDigest, systemVerifier } from '@leastwise/identity/node'
 import {
-  createEvictionPublisher,
-  EVICTION_BEAT_MS,
-  EVICTION_LIST_LIFETIME_MS,
   type Eviction,
   type EvictionBook,
   evictionBook,
-  evictionBookEvents,
-  evictionsSince,
   type HeldEvictions,
   holdEvictions,
-  isNodeEvicted,
   type ListSigner,
-  MAX_EVICTION_LIST_LIFETIME_MS,
   notEvicted,
   type RandomSource,
-  verifyEvictionList,
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { evictionBookEvents, evictionsSince } from '../../../packages/identity/src/eviction/eviction-book.ts'
+import { isNodeEvicted } from '../../../packages/identity/src/eviction/eviction-set.ts'
+import {
+  EVICTION_LIST_LIFETIME_MS,
+  MAX_EVICTION_LIST_LIFETIME_MS,
+} from '../../../packages/identity/src/eviction/list-codec.ts'
+import { verifyEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
+import {
+  createEvictionPublisher,
+  EVICTION_BEAT_MS,
+} from '../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
 import { type ManualClock, manualClock } from '../../support/manual-clock.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import {

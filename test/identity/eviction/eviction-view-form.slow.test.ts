@@ -1,12 +1,7 @@
 import { systemDigest } from '@leastwise/identity/node'
-import {
-  type ClusterId,
-  decodeEvictionView,
-  encodeEvictionView,
-  MAX_EVICTION_VIEW_BYTES,
-  noEvictions,
-} from '@leastwise/identity/parts'
+import { type ClusterId, decodeEvictionView, encodeEvictionView, noEvictions } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import { MAX_EVICTION_VIEW_BYTES } from '../../../packages/identity/src/eviction/view-codec.ts'
 import { testClusterId } from '../../support/test-authority.ts'
 
 const clusterId = testClusterId(1)

@@ -3,14 +3,14 @@ import {
   type EvictionBook,
   type EvictionEvent,
   evictionBook,
-  evictionBookEvents,
-  evictionHitting,
   evictionsIn,
   noEvictions,
-  withEvictionList,
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { evictionBookEvents } from '../../../packages/identity/src/eviction/eviction-book.ts'
+import { evictionHitting } from '../../../packages/identity/src/eviction/eviction-set.ts'
+import { withEvictionList } from '../../../packages/identity/src/eviction/eviction-view.ts'
 import { testClusterId, testNodeId } from '../../support/test-authority.ts'
 
 const HOUR_MS = 3_600_000

@@ -2,23 +2,27 @@ import {
   type Eviction,
   type EvictionBook,
   type EvictionCommand,
-  emptyEvictionSet,
   evictionBook,
-  evictionBookEvents,
-  evictionHitting,
   evictionsIn,
-  findEviction,
-  isNodeEvicted,
-  isSerialEvicted,
   listedIssuers,
-  MAX_EVICTIONS,
   noEvictions,
   notEvicted,
   viewOf,
-  withEvictions,
-  withoutEnded,
 } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import {
+  evictionBookEvents,
+  findEviction,
+  MAX_EVICTIONS,
+} from '../../../packages/identity/src/eviction/eviction-book.ts'
+import {
+  emptyEvictionSet,
+  evictionHitting,
+  isNodeEvicted,
+  isSerialEvicted,
+  withEvictions,
+  withoutEnded,
+} from '../../../packages/identity/src/eviction/eviction-set.ts'
 import { testNodeId } from '../../support/test-authority.ts'
 
 const HOUR_MS = 3_600_000

@@ -12,7 +12,6 @@ import {
   type ExternalAuthorityOptions,
   type HttpRequest,
   IdentityError,
-  localAuthority,
   openExternalAuthority,
   parseCertificate,
   parseCfsslUrl,
@@ -20,6 +19,7 @@ import {
   verifyPeer,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
 import { signingAuthorityContract } from '../../ports/signing-authority.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import {

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
-import { decodeCfsslAnswer, type HttpAnswer, IdentityError, parseCfsslUrl } from '@leastwise/identity/parts'
+import { type HttpAnswer, IdentityError, parseCfsslUrl } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { decodeCfsslAnswer } from '../../../packages/identity/src/external/cfssl-answer.ts'
 import { answerOf } from '../support/external-support.ts'
 
 const ANSWERS = JSON.parse(

@@ -1,23 +1,19 @@
 import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
-import { createNodeKey, hmacAuthenticator, MIN_HMAC_KEY_BYTES } from '@leastwise/identity/node/parts'
+import { createNodeKey, hmacAuthenticator } from '@leastwise/identity/node/parts'
+import { createCsr, IdentityError, parseCertificate, parseCfsslUrl, parseCsr } from '@leastwise/identity/parts'
+import { describe, expect, it } from 'vitest'
+import { decodeCfsslAnswer, MAX_CFSSL_ANSWER_BYTES } from '../../../packages/identity/src/external/cfssl-answer.ts'
 import {
-  createCsr,
-  decodeCfsslAnswer,
   encodeAuthenticatedRequest,
   encodeCfsslRequest,
   encodeCrossSignRequest,
-  IdentityError,
-  MAX_CFSSL_ANSWER_BYTES,
-  MAX_URL_LENGTH,
-  MIN_LIFETIME_MS,
-  parseCertificate,
-  parseCfsslUrl,
-  parseCsr,
-} from '@leastwise/identity/parts'
-import { describe, expect, it } from 'vitest'
-import { encodeOperatorRequest } from '../../../packages/identity/src/external/cfssl-request.ts'
+  encodeOperatorRequest,
+} from '../../../packages/identity/src/external/cfssl-request.ts'
+import { MAX_URL_LENGTH } from '../../../packages/identity/src/external/cfssl-url.ts'
 import { createCrossSignCsr } from '../../../packages/identity/src/external/external-authority.ts'
+import { MIN_LIFETIME_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
+import { MIN_HMAC_KEY_BYTES } from '../../../packages/identity/src/node/external/hmac-authenticator.ts'
 import { testClusterId, testNodeId } from '../../support/test-authority.ts'
 import { answerOf, askedOf, DAY_MS, fakeRoot, grantOf, NOW, rsaSigner } from '../support/external-support.ts'
 import { basicConstraints, CN, forge, forgeName, keyUsage, O, OU, subjectKeyId } from '../support/forge.ts'

@@ -7,23 +7,20 @@ import {
   type ClusterId,
   type Csr,
   createCsr,
-  decodeCfsslAnswer,
-  encodeCfsslRequest,
-  encodeCrossSignRequest,
   type Grant,
-  ISSUED_TOLERANCE_MS,
-  MAX_BACKDATE_MS,
-  MIN_LIFETIME_MS,
   type NodeId,
   parseCertificate,
   parseCsr,
   type Signer,
-  verifyCrossSigned,
-  verifyIssued,
   verifyPeer,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
+import { decodeCfsslAnswer } from '../../../packages/identity/src/external/cfssl-answer.ts'
+import { encodeCfsslRequest, encodeCrossSignRequest } from '../../../packages/identity/src/external/cfssl-request.ts'
+import { verifyCrossSigned } from '../../../packages/identity/src/external/verify-cross-signed.ts'
+import { ISSUED_TOLERANCE_MS, verifyIssued } from '../../../packages/identity/src/external/verify-issued.ts'
+import { MAX_BACKDATE_MS, MIN_LIFETIME_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
 import { testClusterId, testNodeId } from '../../support/test-authority.ts'
 import {
   altNames,

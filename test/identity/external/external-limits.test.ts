@@ -1,12 +1,9 @@
 import { systemVerifier as verifier } from '@leastwise/identity/node'
-import {
-  createCsr,
-  decodeCfsslAnswer,
-  ISSUED_TOLERANCE_MS,
-  openExternalAuthority,
-  verifyCrossSigned,
-} from '@leastwise/identity/parts'
+import { createCsr, openExternalAuthority } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import { decodeCfsslAnswer } from '../../../packages/identity/src/external/cfssl-answer.ts'
+import { verifyCrossSigned } from '../../../packages/identity/src/external/verify-cross-signed.ts'
+import { ISSUED_TOLERANCE_MS } from '../../../packages/identity/src/external/verify-issued.ts'
 import { testClusterId, testNodeId } from '../../support/test-authority.ts'
 import {
   answerOf,

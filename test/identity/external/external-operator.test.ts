@@ -3,18 +3,20 @@ import {
   type Certificate,
   type Csr,
   createCsr,
-  DEFAULT_OPERATOR_LIFETIME_MS,
   type ExternalAuthorityOptions,
   type HttpRequest,
-  MAX_OPERATOR_LIFETIME_MS,
-  OPERATOR_PROFILE,
-  OPERATOR_UNIT,
   openExternalAuthority,
   parseCsr,
   verifyOperator,
   verifyPeer,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { OPERATOR_PROFILE } from '../../../packages/identity/src/external/external-authority.ts'
+import {
+  DEFAULT_OPERATOR_LIFETIME_MS,
+  MAX_OPERATOR_LIFETIME_MS,
+} from '../../../packages/identity/src/operator/issue-operator.ts'
+import { OPERATOR_UNIT } from '../../../packages/identity/src/operator/operator-identity.ts'
 import { testClusterId, testNodeId } from '../../support/test-authority.ts'
 import {
   altNames,

@@ -1,13 +1,17 @@
 import { BlockList, createServer, isIP, isIPv6 } from 'node:net'
+import fc from 'fast-check'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import {
+  type AddressClass,
+  classifyAddress,
+  isClosedAddress,
+} from '../../../packages/identity/src/extras/bind-guard/classify.ts'
 import {
   dangerouslyExposeManagerToTheInternet,
   guardAddress,
   guardedListen,
   isExposedConnection,
-} from '@leastwise/identity/node/parts'
-import { type AddressClass, classifyAddress, isClosedAddress } from '@leastwise/identity/parts'
-import fc from 'fast-check'
-import { describe, expect, it, onTestFinished } from 'vitest'
+} from '../../../packages/identity/src/node/extras/bind-guard/bind-guard.ts'
 
 const CASES: readonly (readonly [string, AddressClass | null])[] = [
   ['127.0.0.1', 'loopback'],

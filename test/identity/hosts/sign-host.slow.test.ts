@@ -11,8 +11,8 @@ import {
   openIdentity,
   systemPorts,
 } from '@leastwise/identity/node'
-import { localAuthority } from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
+import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import rsaRequests from '../../vectors/identity/rsa-requests.json' with { type: 'json' }
 import { ANONYMOUS, call, openServer, send, V1, watchWarnings } from '../blocks/protocol/support.ts'

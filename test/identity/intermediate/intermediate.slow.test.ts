@@ -8,11 +8,8 @@ import {
   type IntermediateGrant,
   issueIntermediate,
   listedIssuers,
-  MAX_INTERMEDIATE_LIFETIME_MS,
-  MAX_INTERMEDIATE_ZONES,
   type Membership,
   type MembershipCommand,
-  managerOfIntermediate,
   membership,
   ofEvictedManager,
   openAuthority,
@@ -26,6 +23,9 @@ import {
   viewOf,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { MAX_INTERMEDIATE_ZONES } from '../../../packages/identity/src/extras/intermediates/intermediate-grant.ts'
+import { managerOfIntermediate } from '../../../packages/identity/src/intermediate/intermediate-manager.ts'
+import { MAX_INTERMEDIATE_LIFETIME_MS } from '../../../packages/identity/src/membership/membership.ts'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
 import {
   authorityKeyId,

@@ -1,8 +1,10 @@
 import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
-import { parseCertificate, SERVER_AUTH, verifyPathSync } from '@leastwise/identity/parts'
+import { parseCertificate } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import { SERVER_AUTH } from '../../../packages/identity/src/certificate/extensions.ts'
 import { explicit } from '../../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
+import { verifyPathSync } from '../../../packages/identity/src/verifying/verify-path.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { altNames } from '../support/external-support.ts'
 import {

@@ -1,18 +1,16 @@
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
-  CLIENT_AUTH,
   parseCertificate,
-  SERVER_AUTH,
   type Signer,
   type SyncSignatureVerifier,
-  type SyncVerifyPathOptions,
   verifyPath,
-  verifyPathSync,
 } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import { CLIENT_AUTH, SERVER_AUTH } from '../../../packages/identity/src/certificate/extensions.ts'
 import { explicit } from '../../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
+import { type SyncVerifyPathOptions, verifyPathSync } from '../../../packages/identity/src/verifying/verify-path.ts'
 import { altNames } from '../support/external-support.ts'
 import {
   authorityKeyId,

@@ -3,12 +3,12 @@ import {
   type AuthorityEvent,
   type AuthorityState,
   allowShortLifetime,
-  authorityEvents,
   clusterAuthority,
   DEFAULT_LIFETIME_MS,
-  MIN_LIFETIME_MS,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { MIN_LIFETIME_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
+import { authorityEvents } from '../../../packages/identity/src/rotation/authority-state.ts'
 import { type TestCluster, testCluster } from '../../support/test-authority.ts'
 
 let cluster: TestCluster

@@ -9,6 +9,8 @@ import { BASIC_CONSTRAINTS } from '../../../packages/identity/src/certificate/ex
 import { explicit } from '../../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeSequence, encodeSigned, TRUE } from '../../../packages/identity/src/der/writer.ts'
 import { encodeCritical, encodeExtension } from '../../../packages/identity/src/issuing/leaf-profile.ts'
+import { issueOperatorCertificate } from '../../../packages/identity/src/operator/issue-operator.ts'
+import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
 
 const ports = { ...systemPorts, now: Date.now() }
 const key = createNodeKey()
@@ -34,7 +36,7 @@ const ISSUERS: Record<string, (csr: identity.Csr) => Promise<identity.Certificat
   issueCertificate: (csr) => identity.issueCertificate(ca, csr, grant, ports),
   issueHostCertificate: (csr) => identity.issueHostCertificate(ca, csr, { hosts: ['db'], lifetimeMs }, ports),
   issueSvid: (csr) => identity.issueSvid(ca, csr, svid, ports),
-  issueOperatorCertificate: (csr) => identity.issueOperatorCertificate(ca, csr, operator, ports),
+  issueOperatorCertificate: (csr) => issueOperatorCertificate(ca, csr, operator, ports),
   issueIntermediate: (csr) => identity.issueIntermediate(ca, csr, { manager }, ports),
 }
 
@@ -68,9 +70,9 @@ describe.each(Object.entries(ISSUERS))('%s without the first guard', (_name, iss
 it('withholds a cross-signed root whose subject has brought the right key and other extensions', async () => {
   const next = await identity.selfSignedRoot(createNodeKey(), { ...ports, commonName: 'next' })
   const options = { ...ports, root: next, issuer: root, signer, serial: ports.random.bytes(20) }
-  const honest = await identity.crossSignRoot(options)
+  const honest = await crossSignRoot(options)
   Object.assign(next.subject, { der: Buffer.concat([next.subject.der, keyWithCaExtensions(honest)]) })
-  const refused = identity.crossSignRoot(options)
+  const refused = crossSignRoot(options)
   await expect(refused).rejects.toThrowCode('ISSUED_EXTENSION_UNEXPECTED')
   await expect(refused).rejects.toThrow('other extensions than its profile')
 })

@@ -1,16 +1,15 @@
 import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
 import {
   clusterAuthority,
-  comesFromRoots,
   createCsr,
   type FoundedAuthority,
-  isRootVouchedFor,
   issueIntermediate,
   parseCertificate,
   type RotationEvent,
-  rootIdOf,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { comesFromRoots, isRootVouchedFor } from '../../../packages/identity/src/extras/phased-rotation/vouched-root.ts'
+import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { CA, forge, subjectKeyId, twinOf } from '../support/forge.ts'
 import { deps } from '../support/intermediate-support.ts'

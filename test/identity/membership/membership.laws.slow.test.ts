@@ -1,19 +1,18 @@
+import { type Membership, type MembershipCommand, type MembershipEvent, membership } from '@leastwise/identity/parts'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
 import {
   EVICTION_MARGIN_MS,
+  MAX_INTERMEDIATE_LIFETIME_MS,
+  membershipEvents,
+} from '../../../packages/identity/src/membership/membership.ts'
+import {
   evictionOf,
   listEvictions,
   listNodes,
-  MAX_INTERMEDIATE_LIFETIME_MS,
-  type Membership,
-  type MembershipCommand,
-  type MembershipEvent,
-  membership,
-  membershipEvents,
   nodeOf,
   unsignedNodes,
-} from '@leastwise/identity/parts'
-import fc from 'fast-check'
-import { expect, it } from 'vitest'
+} from '../../../packages/identity/src/membership/membership-state.ts'
 import { testNodeId } from '../../support/test-authority.ts'
 
 /** A simple model of the membership rules, with flat maps. */

@@ -1,18 +1,18 @@
+import { type Membership, type MembershipCommand, membership } from '@leastwise/identity/parts'
+import { describe, expect, it } from 'vitest'
 import {
   EVICTION_MARGIN_MS,
+  MAX_NODES,
+  MAX_REASON_LENGTH,
+  membershipEvents,
+} from '../../../packages/identity/src/membership/membership.ts'
+import {
   evictionOf,
   isEvicted,
   listEvictions,
   listNodes,
-  MAX_NODES,
-  MAX_REASON_LENGTH,
-  type Membership,
-  type MembershipCommand,
-  membership,
-  membershipEvents,
   nodeOf,
-} from '@leastwise/identity/parts'
-import { describe, expect, it } from 'vitest'
+} from '../../../packages/identity/src/membership/membership-state.ts'
 import { testNodeId } from '../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 10, 21)

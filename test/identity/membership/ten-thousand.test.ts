@@ -1,19 +1,18 @@
 import {
-  changedNodes,
   clusterAuthority,
-  countBehind,
-  createRotationRoster,
   type FoundedAuthority,
   type Membership,
   membership,
   type NodeRecord,
   nextToShorten,
-  nodeOf,
   type RotationMembers,
-  rootIdOf,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { withEntry } from '../../../packages/identity/src/collections/sharded-map.ts'
+import { createRotationRoster } from '../../../packages/identity/src/extras/phased-rotation/roster.ts'
+import { countBehind } from '../../../packages/identity/src/extras/phased-rotation/stragglers.ts'
+import { changedNodes, nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
+import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
 import { testCluster, testNodeId } from '../../support/test-authority.ts'
 import {
   apply,

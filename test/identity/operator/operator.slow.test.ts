@@ -5,7 +5,6 @@ import {
   exportPrivateKey,
   openSigner,
   operatorOf,
-  operatorServerOptions,
   peerOf,
   serverContextOptions,
   systemDigest,
@@ -14,27 +13,16 @@ import {
   type TlsIdentity,
 } from '@leastwise/identity/node/parts'
 import {
-  activeOperator,
   type Certificate,
   createCsr,
-  DEFAULT_OPERATOR_LIFETIME_MS,
-  evictionFromOperator,
   issueIntermediate,
-  issueOperatorCertificate,
-  listOperators,
-  MAX_OPERATOR_LIFETIME_MS,
-  MAX_OPERATOR_NAME_LENGTH,
-  MAX_OPERATORS,
   type NodeId,
-  OPERATOR_UNIT,
   type OperatorCommand,
   type OperatorEvent,
   type OperatorIdentity,
   type Operators,
   openAuthority,
-  operatorEvents,
   operators,
-  operatorWithId,
   parseCertificate,
   parseCsr,
   type Signer,
@@ -42,6 +30,22 @@ import {
   verifyPeerSync,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import {
+  activeOperator,
+  evictionFromOperator,
+  listOperators,
+  MAX_OPERATOR_NAME_LENGTH,
+  MAX_OPERATORS,
+  operatorEvents,
+  operatorWithId,
+} from '../../../packages/identity/src/extras/operators/operators.ts'
+import { operatorServerOptions } from '../../../packages/identity/src/node/extras/operators/operator-of.ts'
+import {
+  DEFAULT_OPERATOR_LIFETIME_MS,
+  issueOperatorCertificate,
+  MAX_OPERATOR_LIFETIME_MS,
+} from '../../../packages/identity/src/operator/issue-operator.ts'
+import { OPERATOR_UNIT } from '../../../packages/identity/src/operator/operator-identity.ts'
 import {
   type TestCluster,
   type TestNode,

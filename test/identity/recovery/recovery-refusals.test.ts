@@ -1,6 +1,7 @@
 import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { createRecoveryChallenges, type NodeRecord } from '@leastwise/identity/parts'
+import type { NodeRecord } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import { createRecoveryChallenges } from '../../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
 import { addKeyLink, isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
 import { lastCertificateOf } from '../../../packages/identity/src/recovery/returning-node.ts'
 import { testCluster } from '../../support/test-authority.ts'

@@ -2,28 +2,32 @@ import { inspect } from 'node:util'
 import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   createCsr,
-  createRecoveryChallenges,
-  DEFAULT_RECOVERY_GRACE_MS,
-  EVICTION_MARGIN_MS,
   evictionBook,
-  listRecoveryClaims,
-  MAX_RECOVERY_GRACE_MS,
   type NodeId,
-  nodeOf,
   type ProvenRecovery,
   parseNodeId,
   planRecovery,
   proveRecovery,
-  RECOVERY_APPROVAL_MS,
-  RECOVERY_CHALLENGE_TTL_MS,
   type Recoveries,
   type RecoveryCommand,
   type RecoveryPlan,
   recoveries,
-  recoveryClaimOf,
-  recoveryEvents,
 } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import {
+  createRecoveryChallenges,
+  RECOVERY_CHALLENGE_TTL_MS,
+} from '../../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
+import { EVICTION_MARGIN_MS } from '../../../packages/identity/src/membership/membership.ts'
+import { nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
+import {
+  DEFAULT_RECOVERY_GRACE_MS,
+  listRecoveryClaims,
+  MAX_RECOVERY_GRACE_MS,
+  RECOVERY_APPROVAL_MS,
+  recoveryClaimOf,
+  recoveryEvents,
+} from '../../../packages/identity/src/recovery/recoveries.ts'
 import { testNodeId } from '../../support/test-authority.ts'
 import { hashOf, type RecoveryScene, recoveryScene } from '../support/recovery-support.ts'
 

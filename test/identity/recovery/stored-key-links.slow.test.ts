@@ -1,8 +1,10 @@
 import { chmodSync, copyFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { addKeyLink, hasKeyLink, parseCertificateChain, parseNodeSubject } from '@leastwise/identity/internal'
-import { clearWrapper, createNodeKey, openKeyFile, systemVerifier } from '@leastwise/identity/node/parts'
+import { addKeyLink, hasKeyLink, parseCertificateChain } from '@leastwise/identity/internal'
+import { createNodeKey, openKeyFile, systemVerifier } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
+import { parseNodeSubject } from '../../../packages/identity/src/certificate/node-identity.ts'
+import { clearWrapper } from '../../../packages/identity/src/node/keys/key-file.ts'
 import { isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 

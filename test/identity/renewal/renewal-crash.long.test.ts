@@ -1,12 +1,7 @@
-import {
-  clearWrapper,
-  type KeyFileContent,
-  openKeyFile,
-  openSigner,
-  systemVerifier,
-} from '@leastwise/identity/node/parts'
+import { type KeyFileContent, openKeyFile, openSigner, systemVerifier } from '@leastwise/identity/node/parts'
 import { parseCertificateChain, renewals, type Validity, verifyPeer } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { clearWrapper } from '../../../packages/identity/src/node/keys/key-file.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { type TestCluster, type TestNode, testCluster } from '../../support/test-authority.ts'
 import { AFTERMATHS, codeOf, type MemoryDisk, memoryDisk } from '../support/memory-disk.ts'

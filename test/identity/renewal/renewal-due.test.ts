@@ -1,13 +1,10 @@
+import { createSchedule, type DueOptions, dueRenewals, type Schedule } from '@leastwise/identity/parts'
+import { describe, expect, it } from 'vitest'
 import {
-  createSchedule,
   DEFAULT_BATCH_SIZE,
   DEFAULT_BATCH_SPACING_MS,
-  type DueOptions,
-  dueRenewals,
   MAX_SCHEDULE_SLEEP_MS,
-  type Schedule,
-} from '@leastwise/identity/parts'
-import { describe, expect, it } from 'vitest'
+} from '../../../packages/identity/src/extras/renewal-batches/due.ts'
 import { type ManualClock, manualClock } from '../../support/manual-clock.ts'
 
 const DAY_MS = 86_400_000

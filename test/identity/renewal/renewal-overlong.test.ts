@@ -1,16 +1,13 @@
+import { type Membership, type MembershipCommand, membership, nextToShorten } from '@leastwise/identity/parts'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
 import {
   DEFAULT_SHORTENING_WINDOW,
   isOverlong,
-  listNodes,
-  type Membership,
-  type MembershipCommand,
-  membership,
-  nextToShorten,
   overlongNodes,
-  SKEW_TOLERANCE_MS,
-} from '@leastwise/identity/parts'
-import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+} from '../../../packages/identity/src/extras/renewal-batches/overlong.ts'
+import { listNodes } from '../../../packages/identity/src/membership/membership-state.ts'
+import { SKEW_TOLERANCE_MS } from '../../../packages/identity/src/renewal/skew.ts'
 import { testNodeId } from '../../support/test-authority.ts'
 
 const DAY_MS = 86_400_000

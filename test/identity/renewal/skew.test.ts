@@ -1,15 +1,13 @@
+import { type ClockSkew, type RenewalState, renewals } from '@leastwise/identity/parts'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
 import {
-  type ClockSkew,
   certainSkewMs,
   isSkewed,
   issuerClock,
   measureSkew,
-  type RenewalState,
-  renewals,
   SKEW_TOLERANCE_MS,
-} from '@leastwise/identity/parts'
-import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+} from '../../../packages/identity/src/renewal/skew.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { testCluster } from '../../support/test-authority.ts'
 

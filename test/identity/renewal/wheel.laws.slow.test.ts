@@ -1,6 +1,7 @@
-import { createSchedule, MAX_SCHEDULED, type Schedule } from '@leastwise/identity/parts'
+import { createSchedule, type Schedule } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { MAX_SCHEDULED } from '../../../packages/identity/src/extras/renewal-batches/schedule.ts'
 
 /** A simple model of a schedule: a list that is sorted at each read. */
 function sortedList() {

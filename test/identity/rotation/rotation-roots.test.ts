@@ -1,12 +1,8 @@
 import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import {
-  type Certificate,
-  crossSignRoot,
-  DEFAULT_LIFETIME_MS,
-  importAuthority,
-  parseCertificate,
-} from '@leastwise/identity/parts'
+import { type Certificate, DEFAULT_LIFETIME_MS, parseCertificate } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
+import { importAuthority } from '../../../packages/identity/src/rotation/import-authority.ts'
 import { type TestCluster, testCluster } from '../../support/test-authority.ts'
 import {
   authorityKeyId,

@@ -2,24 +2,27 @@ import {
   type AuthorityCommand,
   type Certificate,
   clusterAuthority,
-  countBehind,
-  createRotationRoster,
-  evictionsDue,
   type FoundedAuthority,
-  listNodes,
   type Membership,
   type MembershipCommand,
   membership,
-  membershipEvents,
-  nodeOf,
   type RotationMember,
   type RotationMembers,
-  type RotationRoster,
-  rootIdOf,
-  stragglersOf,
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, expect, it } from 'vitest'
+import {
+  createRotationRoster,
+  type RotationRoster,
+} from '../../../packages/identity/src/extras/phased-rotation/roster.ts'
+import {
+  countBehind,
+  evictionsDue,
+  stragglersOf,
+} from '../../../packages/identity/src/extras/phased-rotation/stragglers.ts'
+import { membershipEvents } from '../../../packages/identity/src/membership/membership.ts'
+import { listNodes, nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
+import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
 import { testCluster, testNodeId } from '../../support/test-authority.ts'
 import {
   calm,

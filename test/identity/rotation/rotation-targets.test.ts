@@ -5,12 +5,12 @@ import {
   type Certificate,
   clusterAuthority,
   DEFAULT_LIFETIME_MS,
-  importAuthority,
   parseCertificate,
-  planRotation,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
+import { planRotation } from '../../../packages/identity/src/extras/phased-rotation/plan.ts'
+import { importAuthority } from '../../../packages/identity/src/rotation/import-authority.ts'
 import {
   authorityKeyId,
   basicConstraints,

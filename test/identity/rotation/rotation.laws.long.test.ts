@@ -7,20 +7,22 @@ import {
   clusterAuthority,
   createCsr,
   DEFAULT_LIFETIME_MS,
-  evictionsDue,
   issueCertificate,
-  issuingPartsOf,
-  joinBundlesOf,
-  observePresented,
   openAuthority,
   parseTrustBundle,
-  rootIdOf,
-  rotationRootsOf,
-  trustBundleOf,
   verifyPeerSync,
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, expect, it } from 'vitest'
+import { observePresented } from '../../../packages/identity/src/extras/phased-rotation/observe.ts'
+import { evictionsDue } from '../../../packages/identity/src/extras/phased-rotation/stragglers.ts'
+import {
+  issuingPartsOf,
+  joinBundlesOf,
+  rotationRootsOf,
+  trustBundleOf,
+} from '../../../packages/identity/src/rotation/bundles.ts'
+import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
 import { rememberingVerifier } from '../../support/remembering-verifier.ts'
 import { testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
 import {

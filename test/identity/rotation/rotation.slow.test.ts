@@ -3,29 +3,30 @@ import {
   type AuthorityCommand,
   type AuthorityEvent,
   type AuthorityState,
-  authorityEvents,
   type Certificate,
   clusterAuthority,
   createCsr,
   DEFAULT_LIFETIME_MS,
-  DEFAULT_ROTATION_POLICY,
-  evictionsDue,
   type FoundedAuthority,
   issueCertificate,
+  openAuthority,
+  type RotationPolicy,
+} from '@leastwise/identity/parts'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { observePresented } from '../../../packages/identity/src/extras/phased-rotation/observe.ts'
+import { planRotation } from '../../../packages/identity/src/extras/phased-rotation/plan.ts'
+import { evictionsDue, stragglersOf } from '../../../packages/identity/src/extras/phased-rotation/stragglers.ts'
+import { authorityEvents } from '../../../packages/identity/src/rotation/authority-state.ts'
+import {
   issuingPartsOf,
   JOIN_BUNDLE_TURN_MS,
   joinBundleAt,
   joinBundlesOf,
-  observePresented,
-  openAuthority,
-  planRotation,
-  type RotationPolicy,
-  rootIdOf,
   rotationRootsOf,
-  stragglersOf,
   trustBundleOf,
-} from '@leastwise/identity/parts'
-import { beforeAll, describe, expect, it } from 'vitest'
+} from '../../../packages/identity/src/rotation/bundles.ts'
+import { DEFAULT_ROTATION_POLICY } from '../../../packages/identity/src/rotation/policy.ts'
+import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
 import {
   apply,

@@ -1,16 +1,13 @@
 import { createPublicKey, X509Certificate } from 'node:crypto'
 import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { type Certificate, parseSpiffeBundle, type SpiffeBundle, selfSignedRoot } from '@leastwise/identity/parts'
+import fc from 'fast-check'
+import { beforeAll, describe, expect, it } from 'vitest'
 import {
-  type Certificate,
   formatSpiffeBundle,
   MAX_SPIFFE_BUNDLE_BYTES,
   MAX_SPIFFE_BUNDLE_ROOTS,
-  parseSpiffeBundle,
-  type SpiffeBundle,
-  selfSignedRoot,
-} from '@leastwise/identity/parts'
-import fc from 'fast-check'
-import { beforeAll, describe, expect, it } from 'vitest'
+} from '../../../packages/identity/src/extras/spiffe/bundle.ts'
 import { readStrictJson } from '../../../packages/identity/src/extras/spiffe/strict-json.ts'
 import { codePoint } from '../../support/code-point.ts'
 import { testCluster } from '../../support/test-authority.ts'

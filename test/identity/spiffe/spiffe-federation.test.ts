@@ -3,16 +3,15 @@ import {
   type Federation,
   type FederationCommand,
   federatedRoots,
-  federationEvents,
   federationOf,
-  formatSpiffeBundle,
-  MAX_FEDERATED_DOMAINS,
   parseTrustDomain,
   type TrustDomain,
-  verifySvidSync,
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { formatSpiffeBundle } from '../../../packages/identity/src/extras/spiffe/bundle.ts'
+import { federationEvents, MAX_FEDERATED_DOMAINS } from '../../../packages/identity/src/extras/spiffe/federation.ts'
+import { verifySvidSync } from '../../../packages/identity/src/extras/spiffe/verify-svid.ts'
 import { NOW, type TestDomain, testDomain } from '../support/spiffe-support.ts'
 
 const OWN = parseTrustDomain('own.test')

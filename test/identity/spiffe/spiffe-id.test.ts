@@ -2,17 +2,19 @@ import {
   allOf,
   allowSpiffeIds,
   inTrustDomain,
-  MAX_SPIFFE_ID_BYTES,
   parseSpiffeId,
   parseTrustDomain,
   type SpiffePeer,
-  spiffeIdOf,
-  spiffePathOf,
-  trustDomainOf,
   underSpiffePath,
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import {
+  MAX_SPIFFE_ID_BYTES,
+  spiffeIdOf,
+  spiffePathOf,
+  trustDomainOf,
+} from '../../../packages/identity/src/spiffe/spiffe-id.ts'
 
 describe('a spiffe id', () => {
   it.each([

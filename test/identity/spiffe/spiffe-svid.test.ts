@@ -2,21 +2,20 @@ import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leas
 import {
   type Certificate,
   createCsr,
-  encodeCfsslRequest,
   issueCertificate,
   openAuthority,
   parseSpiffeId,
   parseTrustDomain,
   type SvidIdentity,
-  type SyncVerifySvidOptions,
   type TrustDomain,
-  verifyIssued,
   verifyPeer,
   verifyPeerSync,
   verifySvid,
-  verifySvidSync,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { encodeCfsslRequest } from '../../../packages/identity/src/external/cfssl-request.ts'
+import { verifyIssued } from '../../../packages/identity/src/external/verify-issued.ts'
+import { type SyncVerifySvidOptions, verifySvidSync } from '../../../packages/identity/src/extras/spiffe/verify-svid.ts'
 import { testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
 import { basicConstraints, CLIENT, extKeyUsage, forgeName, keyUsage, LEAF, SERVER } from '../support/forge.ts'
 import { NOW, type TestDomain, testDomain, uris } from '../support/spiffe-support.ts'

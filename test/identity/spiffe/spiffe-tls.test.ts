@@ -16,7 +16,6 @@ import {
   evictionBook,
   federatedRoots,
   federationOf,
-  formatSpiffeBundle,
   inTrustDomain,
   issueCertificate,
   parseSpiffeId,
@@ -26,6 +25,7 @@ import {
   viewOf,
 } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import { formatSpiffeBundle } from '../../../packages/identity/src/extras/spiffe/bundle.ts'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
 import { bookWith, ofNode } from '../support/eviction-support.ts'
 import { issuingManager } from '../support/intermediate-support.ts'

@@ -1,15 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import { systemVerifier } from '@leastwise/identity/node'
-import {
-  type AltName,
-  type Certificate,
-  CLIENT_AUTH,
-  IdentityError,
-  parseCertificate,
-  SERVER_AUTH,
-  verifyPathSync,
-} from '@leastwise/identity/parts'
+import { type AltName, type Certificate, IdentityError, parseCertificate } from '@leastwise/identity/parts'
+import { CLIENT_AUTH, SERVER_AUTH } from '../../../packages/identity/src/certificate/extensions.ts'
+import { verifyPathSync } from '../../../packages/identity/src/verifying/verify-path.ts'
 
 /** One native case of x509-limbo, as the test vectors store it. Certificates are indexes into a shared list. */
 export interface LimboCase {

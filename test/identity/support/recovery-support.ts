@@ -9,7 +9,6 @@ import {
 import {
   type Csr,
   createCsr,
-  createRecoveryChallenges,
   type Membership,
   type MembershipCommand,
   membership,
@@ -19,9 +18,10 @@ import {
   type RecoveryChallenges,
   type RecoveryRequest,
   type Role,
-  signRecovery,
 } from '@leastwise/identity/parts'
-import { hashPublicKey } from '@leastwise/tokens/parts'
+import { createRecoveryChallenges } from '../../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
+import { signRecovery } from '../../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
+import { hashPublicKey } from '../../../packages/tokens/src/token-hash.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../support/test-authority.ts'
 
 export const hashOf = (publicKey: Uint8Array): string => hashPublicKey(publicKey, systemDigest)

@@ -1,20 +1,19 @@
+import { authorityEvents, crossSignRoot } from '@leastwise/identity/internal'
 import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityEvent,
   type AuthorityState,
-  authorityEvents,
   type Certificate,
   clusterAuthority,
-  crossSignRoot,
   DEFAULT_LIFETIME_MS,
-  DEFAULT_ROTATION_POLICY,
   type FoundedAuthority,
   parseCertificate,
   type RotationMember,
   type RotationPolicy,
 } from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
+import { DEFAULT_ROTATION_POLICY } from '../../../packages/identity/src/rotation/policy.ts'
 import { type TestCluster, testClusterId } from '../../support/test-authority.ts'
 import { CA, forge, subjectKeyId, twinOf } from './forge.ts'
 

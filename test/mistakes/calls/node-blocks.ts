@@ -10,9 +10,10 @@ import {
   memoryStore,
   openCa,
 } from '@leastwise/identity/node'
-import { issueCertificate, localAuthority, parseCertificate, parseCertificateChain } from '@leastwise/identity/parts'
+import { issueCertificate, parseCertificate, parseCertificateChain } from '@leastwise/identity/parts'
 import * as undici from 'undici'
 import { expect, vi } from 'vitest'
+import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
 import { collectWarnings } from '../../support/warnings.ts'
 import { entry } from '../support/catalogue.ts'
 import { ca as authority, HOUR_MS, manager, newId, ports, root, rootKey, worker } from '../support/cluster.ts'

@@ -5,9 +5,9 @@ import { PassThrough } from 'node:stream'
 import { type ConnectionOptions, connect, createServer, type TLSSocket, type TlsOptions } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
 import { hotTls, systemClock } from '@leastwise/identity/node/parts'
-import { issueOperatorCertificate } from '@leastwise/identity/parts'
 import * as undici from 'undici'
 import { expect } from 'vitest'
+import { issueOperatorCertificate } from '../../../packages/identity/src/operator/issue-operator.ts'
 import { entry, pure } from '../support/catalogue.ts'
 import {
   ca,

@@ -2,6 +2,7 @@
 import * as node from '@leastwise/identity/node/parts'
 import * as identity from '@leastwise/identity/parts'
 import { createId } from '@leastwise/tokens/parts'
+import { emptyEvictionSet, withEvictions } from '../../../packages/identity/src/eviction/eviction-set.ts'
 import { refuse } from './mistakes.ts'
 
 export const HOUR_MS = 3_600_000
@@ -60,7 +61,7 @@ export const evictionOf = ({ peer }: typeof worker) =>
 export const viewWith = (...evictions: identity.Eviction[]): identity.EvictionView => ({
   sequence: 5,
   validUntil: now + HOUR_MS,
-  set: identity.withEvictions(identity.emptyEvictionSet, evictions),
+  set: withEvictions(emptyEvictionSet, evictions),
 })
 
 export const hold = (view = viewWith()) => identity.holdEvictions({ clusterId, verifier, digest, view })

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PACKAGES } from './packages.ts'
 import { isCallable, isObject } from './values.ts'
@@ -9,13 +9,11 @@ type Exports = Record<string, { readonly '@leastwise/source'?: string }>
 async function exportsOf(name: string): Promise<[string, unknown][]> {
   const directory = join(import.meta.dirname, '../../../packages', name)
   const { exports } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as { exports: Exports }
-  const formerNames = join(directory, 'src/former-names.ts')
-  const deprecated = existsSync(formerNames) ? ((await import(formerNames)) as object) : {}
   const found: [string, unknown][] = []
   for (const [point, { '@leastwise/source': source }] of Object.entries(exports))
     if (source !== undefined && !point.endsWith('/internal'))
       found.push(...Object.entries((await import(join(directory, source))) as object))
-  return found.filter(([key]) => !(key in deprecated))
+  return found
 }
 
 /** Returns each exported function and class, and each method of an exported object. Only the SDK creates its errors. */

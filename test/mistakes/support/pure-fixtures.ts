@@ -1,15 +1,17 @@
 // What the entries of identity's pure calls need beside the cluster.
 import { createNodeKey } from '@leastwise/identity/node/parts'
 import * as identity from '@leastwise/identity/parts'
+import { issueOperatorCertificate } from '../../../packages/identity/src/operator/issue-operator.ts'
+import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
 import { ca, clusterId, DAY_MS, newId, now, ports, random, root, rootKey, verifier, worker } from './cluster.ts'
 
 export const nextKey = createNodeKey()
 export const nextRoot = await identity.selfSignedRoot(nextKey, { ...ports, commonName: 'next' })
 const crossing = { root: nextRoot, issuer: root, signer: rootKey, serial: random.bytes(20) }
-export const crossSigned = await identity.crossSignRoot({ ...ports, ...crossing })
+export const crossSigned = await crossSignRoot({ ...ports, ...crossing })
 
 export const operatorGrant = { clusterId, operatorId: newId() }
-export const operator = await identity.issueOperatorCertificate(ca, worker.csr, operatorGrant, ports)
+export const operator = await issueOperatorCertificate(ca, worker.csr, operatorGrant, ports)
 
 export const revoked = {
   kind: 'certificate',

@@ -16,7 +16,7 @@ import { webCipherSuite, webCryptoWrapper } from '@leastwise/raftlog/web'
 import * as secrets from '@leastwise/secrets'
 import { createHold, decodeAssignmentSet } from '@leastwise/secrets'
 import * as tokens from '@leastwise/tokens'
-import { createJoinToken, formatJoinToken, trustDigestOf } from '@leastwise/tokens'
+import { createJoinToken, trustDigestOf } from '@leastwise/tokens/parts'
 import { webDigest, webRandom } from '@leastwise/tokens/web'
 
 // With all exports in use, the bundler drops nothing, and the page loads all code of these entry points.
@@ -43,12 +43,10 @@ globalThis.inPage = {
       Uint8Array.from(signature),
     ),
   createToken: (trustBundle) =>
-    formatJoinToken(
-      createJoinToken({
-        trustDigest: trustDigestOf(new TextEncoder().encode(trustBundle), webDigest),
-        random: webRandom,
-      }),
-    ),
+    createJoinToken({
+      trustDigest: trustDigestOf(new TextEncoder().encode(trustBundle), webDigest),
+      random: webRandom,
+    }).token,
   async readSecret(encoded) {
     const hold = createHold()
     hold.apply(decodeAssignmentSet(encoded))

@@ -1,16 +1,13 @@
 import { nodeCipherSuite as suite, systemRandom } from '@leastwise/raftlog/node'
+import { type AnchorHead, memoryAnchor, type RollbackAnchor, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { describe, expect, it } from 'vitest'
+import { openAnchorGuard } from '../../../packages/raftlog/src/anchor/anchor-guard.ts'
 import {
-  type AnchorHead,
   decodeAnchorHead,
   encodeAnchorHead,
   MAX_ANCHORED_RINGS,
   MAX_HEAD_BYTES,
-  memoryAnchor,
-  type RollbackAnchor,
-  unlockKeyWrapper,
-} from '@leastwise/raftlog/parts'
-import { describe, expect, it } from 'vitest'
-import { openAnchorGuard } from '../../../packages/raftlog/src/anchor/anchor-guard.ts'
+} from '../../../packages/raftlog/src/anchor/anchor-head.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn } from '../support/log-support.ts'
 

@@ -1,18 +1,19 @@
-import {
-  type AnchorHead,
-  decodeAnchorAnswer,
-  decodeAnchorHead,
-  decodeAnchorRequest,
-  encodeAnchorAnswer,
-  encodeAnchorHead,
-  encodeAnchorRequest,
-  MAX_ANCHOR_COUNT,
-  MAX_ANCHOR_MESSAGE_BYTES,
-  MAX_HEAD_BYTES,
-  memoryAnchor,
-} from '@leastwise/raftlog/parts'
+import { type AnchorHead, memoryAnchor } from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import {
+  decodeAnchorHead,
+  encodeAnchorHead,
+  MAX_ANCHOR_COUNT,
+  MAX_HEAD_BYTES,
+} from '../../../packages/raftlog/src/anchor/anchor-head.ts'
+import {
+  decodeAnchorAnswer,
+  decodeAnchorRequest,
+  encodeAnchorAnswer,
+  encodeAnchorRequest,
+  MAX_ANCHOR_MESSAGE_BYTES,
+} from '../../../packages/raftlog/src/extras/anchors/anchor-messages.ts'
 import { headAt } from '../../ports/anchor.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, utf8 } from '../support/log-support.ts'

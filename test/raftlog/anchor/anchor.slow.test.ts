@@ -463,7 +463,7 @@ describe('an anchor on a counter', () => {
 describe('a head store and its remote anchor', () => {
   it('answer a caller only about the log of that caller', async () => {
     const keeper = headStore()
-    const { encodeAnchorRequest } = await import('@leastwise/raftlog/parts')
+    const { encodeAnchorRequest } = await import('../../../packages/raftlog/src/extras/anchors/anchor-messages.ts')
     const nonce = new Uint8Array(16)
     const request = encodeAnchorRequest({ kind: 'advance', nonce, head: headAt(1n), after: null })
     await expect(keeper.answer(request, { clusterId: 'cluster-1', logId: 'node-2' })).rejects.toThrowCode('LOG_FOREIGN')

@@ -1,6 +1,7 @@
 import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
-import { decodeFrameHead, type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { decodeFrameHead } from '../../../packages/raftlog/src/format/frame.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'

@@ -1,7 +1,8 @@
 import { crc32 } from 'node:zlib'
-import { clearWrapper, openSealedLog, RaftLogError } from '@leastwise/raftlog/parts'
+import { clearWrapper, RaftLogError } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { MAX_BODY_BYTES } from '../../../packages/raftlog/src/format/frame.ts'
+import { openSealedLog } from '../../../packages/raftlog/src/log/file-log.ts'
 import { FIXTURE_NAMES, type Fixture, fixture, IDENTITY } from '../support/damaged-fixtures.ts'
 import { partsOn, text } from '../support/log-support.ts'
 import {

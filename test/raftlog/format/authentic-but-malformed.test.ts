@@ -1,15 +1,10 @@
-import {
-  type Aead,
-  FILE_KIND,
-  FRAME_TYPE,
-  MAX_ENTRY_BYTES,
-  MAX_FRAME_ENTRIES,
-  MAX_SNAPSHOT_BYTES,
-  sealFrame,
-} from '@leastwise/raftlog/parts'
+import { type Aead, sealFrame } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES, MAX_SNAPSHOT_BYTES } from '../../../packages/raftlog/src/entry.ts'
 import { openProven } from '../../../packages/raftlog/src/files/log-context.ts'
 import { readSnapshot } from '../../../packages/raftlog/src/files/snapshot-file.ts'
+import { FILE_KIND } from '../../../packages/raftlog/src/format/file-header.ts'
+import { FRAME_TYPE } from '../../../packages/raftlog/src/format/frame.ts'
 import { encodeHardState } from '../../../packages/raftlog/src/format/hard-state.ts'
 import { craftedLog, type Frame, frame } from '../support/crafted-files.ts'
 import { openOn, readAll, text, utf8 } from '../support/log-support.ts'

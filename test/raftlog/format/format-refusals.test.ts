@@ -1,19 +1,22 @@
 import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
+import { sealFrame } from '@leastwise/raftlog/parts'
+import { describe, expect, it } from 'vitest'
+import { MAX_INDEX } from '../../../packages/raftlog/src/entry.ts'
+import { mayStandIn } from '../../../packages/raftlog/src/files/torn-tail.ts'
 import {
-  decodeFrameHead,
   decodeHeader,
-  encodeFrameHead,
   encodeHeader,
   FILE_KIND,
   type FileHeader,
+} from '../../../packages/raftlog/src/format/file-header.ts'
+import {
+  decodeFrameHead,
+  encodeFrameHead,
   FRAME_TYPE,
-  MAX_INDEX,
+  MAX_BODY_BYTES,
+  nonceKeyOf,
   openFrame,
-  sealFrame,
-} from '@leastwise/raftlog/parts'
-import { describe, expect, it } from 'vitest'
-import { mayStandIn } from '../../../packages/raftlog/src/files/torn-tail.ts'
-import { MAX_BODY_BYTES, nonceKeyOf } from '../../../packages/raftlog/src/format/frame.ts'
+} from '../../../packages/raftlog/src/format/frame.ts'
 import { decodeHardState, encodeHardState } from '../../../packages/raftlog/src/format/hard-state.ts'
 
 const key = suite.aead(new Uint8Array(32).fill(1))

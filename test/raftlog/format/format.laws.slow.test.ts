@@ -1,29 +1,23 @@
 import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
-import {
-  createDek,
-  decodeFrameHead,
-  decodeHeader,
-  encodeFrameHead,
-  encodeHeader,
-  type FileHeader,
-  type FrameContext,
-  type FrameHead,
-  openFrame,
-  RaftLogError,
-  sealFrame,
-  verifyHeader,
-} from '@leastwise/raftlog/parts'
+import { type FrameContext, type FrameHead, RaftLogError, sealFrame } from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { termRuns } from '../../../packages/raftlog/src/files/term-runs.ts'
-import { deriveFileKey } from '../../../packages/raftlog/src/format/data-key.ts'
-import { hasNewGeneration } from '../../../packages/raftlog/src/format/file-header.ts'
+import { createDek, deriveFileKey } from '../../../packages/raftlog/src/format/data-key.ts'
+import {
+  decodeHeader,
+  encodeHeader,
+  type FileHeader,
+  hasNewGeneration,
+  verifyHeader,
+} from '../../../packages/raftlog/src/format/file-header.ts'
 import {
   parseFileName,
   segmentName,
   snapshotName,
   temporaryName,
 } from '../../../packages/raftlog/src/format/file-names.ts'
+import { decodeFrameHead, encodeFrameHead, openFrame } from '../../../packages/raftlog/src/format/frame.ts'
 import { decodeHardState, encodeHardState, MAX_STATE_BYTES } from '../../../packages/raftlog/src/format/hard-state.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 

@@ -1,6 +1,7 @@
 import { nodeCipherSuite as suite } from '@leastwise/raftlog/node/parts'
-import { openFrame, sealFrame } from '@leastwise/raftlog/parts'
+import { sealFrame } from '@leastwise/raftlog/parts'
 import { expect, test } from 'vitest'
+import { openFrame } from '../../../packages/raftlog/src/format/frame.ts'
 
 test('a call with too long a header hash changes no later frame of the process', () => {
   const context = { key: suite.aead(new Uint8Array(32)), headerHash: new Uint8Array(32), life: 0 }

@@ -1,6 +1,7 @@
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import { clearWrapper, encodeKeyring, wrapKeyring } from '@leastwise/raftlog/parts'
+import { clearWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { encodeKeyring, wrapKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 

@@ -2,15 +2,10 @@ import { createDecipheriv, createHash, createHmac, hkdfSync } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import {
-  clearWrapper,
-  createSealedLog,
-  openSealedLog,
-  type RandomSource,
-  unlockKeyWrapper,
-} from '@leastwise/raftlog/parts'
+import { clearWrapper, type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { openBox } from '../../../packages/raftlog/src/keys/secretbox.ts'
+import { createSealedLog, openSealedLog } from '../../../packages/raftlog/src/log/file-log.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { partsOn, readAll, text, utf8 } from '../support/log-support.ts'
 

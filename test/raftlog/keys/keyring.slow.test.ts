@@ -1,20 +1,17 @@
 import { inspect } from 'node:util'
 import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
+import { clearWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { createDek, dekId } from '../../../packages/raftlog/src/format/data-key.ts'
 import {
-  clearWrapper,
-  createDek,
   decodeKeyring,
-  dekId,
   encodeKeyring,
   type Keyring,
   type OpenKeyring,
   openKeyring,
-  RaftLogError,
-  unlockKeyWrapper,
   wrapKeyring,
-} from '@leastwise/raftlog/parts'
-import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+} from '../../../packages/raftlog/src/keys/keyring.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { contains } from '../support/log-support.ts'
 

@@ -1,16 +1,9 @@
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import {
-  clearWrapper,
-  type DekState,
-  decodeKeyring,
-  type KeyWrapper,
-  openKeyring,
-  type SealedLog,
-  stepRotation,
-  unlockKeyWrapper,
-} from '@leastwise/raftlog/parts'
+import { clearWrapper, type KeyWrapper, type SealedLog, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { decodeKeyring, openKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
+import { type DekState, stepRotation } from '../../../packages/raftlog/src/keys/rotation.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { contains, createOn, openOn, readAll, utf8 } from '../support/log-support.ts'

@@ -1,12 +1,12 @@
 import { subtle } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import * as identity from '@leastwise/identity/node/parts'
 import * as nodeParts from '@leastwise/raftlog/node/parts'
 import * as parts from '@leastwise/raftlog/parts'
 import * as web from '@leastwise/raftlog/web'
 import { afterAll, describe, expect, it } from 'vitest'
 import { createBlockWrapper, openBox } from '../../../packages/base/src/node/block/aes-box.ts'
+import { clearWrapper } from '../../../packages/identity/src/node/keys/key-file.ts'
 import { startPlugIn } from '../support/keepers-plug-in.ts'
 
 const stored = JSON.parse(
@@ -37,7 +37,7 @@ const byAge = [nodeParts.ageWrapper({ identities: stored.ageIdentities })]
 /** The wrappers that must open each sample. */
 const READERS: Readonly<Record<string, readonly parts.KeyWrapper[]>> = {
   clearWrapper: [parts.clearWrapper],
-  'clearWrapper of identity': [identity.clearWrapper],
+  'clearWrapper of identity': [clearWrapper],
   unlockKeyWrapper: byUnlockKey,
   derivedKeyWrapper: byUnlockKey,
   passphraseWrapper: [nodeParts.passphraseWrapper(passphrase)],

@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import { generateUnlockKey, openJournal, openRaftStorage } from '@leastwise/raftlog/node'
 import {
   createRaftStorage,
-  MAX_ENTRY_BYTES,
   memoryLog,
   type RaftEntry,
   type RaftStorage,
   type RaftUpdate,
 } from '@leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { MAX_ENTRY_BYTES } from '../../../packages/raftlog/src/entry.ts'
 import { requires } from '../../support/probes.ts'
 import { mountSmallDisk } from '../../support/small-disk.ts'
 import { tempDir } from '../../support/temp-dir.ts'

@@ -5,10 +5,10 @@ import {
   type BackupSource,
   createBackup,
   type RestoredBackup,
-  restoreBackup,
   type SealedLogParts,
   unlockKeyWrapper,
 } from '@leastwise/raftlog/parts'
+import { restoreBackup } from '../../../packages/raftlog/src/extras/backup/restore-backup.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import type { CrashDisk } from './crash-disk.ts'
 import { CLUSTER, LOG, partsOn } from './log-support.ts'

@@ -1,13 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import {
-  clearWrapper,
-  createSealedLog,
-  type KeyWrapper,
-  openSealedLog,
-  type RandomSource,
-  unlockKeyWrapper,
-} from '@leastwise/raftlog/parts'
+import { clearWrapper, type KeyWrapper, type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { createSealedLog, openSealedLog } from '../../../packages/raftlog/src/log/file-log.ts'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'
 import { partsOn, readAll, utf8 } from './log-support.ts'
 import { type Directory, directoryOf, diskOf } from './tools-support.ts'

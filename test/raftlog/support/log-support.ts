@@ -1,11 +1,7 @@
-import { dataKeyCache } from '@leastwise/raftlog/node/parts'
-import {
-  clearWrapper,
-  createSealedLog,
-  openSealedLog,
-  type SealedLog,
-  type SealedLogParts,
-} from '@leastwise/raftlog/parts'
+import { createSealedLog } from '@leastwise/raftlog/internal'
+import { dataKeyCache } from '@leastwise/raftlog/node/internal'
+import { clearWrapper, type SealedLog, type SealedLogParts } from '@leastwise/raftlog/parts'
+import { openSealedLog } from '../../../packages/raftlog/src/log/file-log.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import type { CrashDisk } from './crash-disk.ts'

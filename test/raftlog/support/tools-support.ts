@@ -1,4 +1,3 @@
-import { dataKeyCache } from '@leastwise/raftlog/node/parts'
 import {
   clearWrapper,
   type Inspected,
@@ -11,6 +10,7 @@ import {
   type Verification,
   verifyLog,
 } from '@leastwise/raftlog/parts'
+import { dataKeyCache } from '../../../packages/raftlog/src/node/keys/data-key-cache.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'

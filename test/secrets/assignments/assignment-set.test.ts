@@ -1,17 +1,14 @@
+import { type AssignedTask, type AssignmentSet, completeSet, Secret } from '@leastwise/secrets/parts'
+import { describe, expect, it } from 'vitest'
 import {
-  type AssignedTask,
-  type AssignmentSet,
   type AssignmentView,
   applySet,
   checkSet,
-  completeSet,
   FRESH_CURSOR,
   incrementalSet,
   MAX_CURSOR_LENGTH,
   MAX_TASK_SECRETS,
-  Secret,
-} from '@leastwise/secrets/parts'
-import { describe, expect, it } from 'vitest'
+} from '../../../packages/secrets/src/assignments/assignment-set.ts'
 import { bytesOf } from '../catalogue/catalogue-driver.ts'
 
 const secret = (id: string, value = 'value', name = id) => ({ id, name, value: Secret.copyOf(bytesOf(value)) })

@@ -1,24 +1,25 @@
 import {
   type Assignments,
-  type AssignmentView,
-  applySet,
   assignmentsOf,
   catalogueHistory,
   completeSet,
   createHold,
-  FRESH_CURSOR,
   type GrantedTask,
-  incrementalSet,
-  inspectSecret,
   listSecrets,
   type SecretCatalogueCommand,
   type SecretCatalogueState,
   SecretsError,
   secretCatalogue,
-  secretVersions,
 } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import {
+  type AssignmentView,
+  applySet,
+  FRESH_CURSOR,
+  incrementalSet,
+} from '../../../packages/secrets/src/assignments/assignment-set.ts'
+import { inspectSecret, secretVersions } from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { bytesOf, createSecret, driveCatalogue, textOf } from './catalogue-driver.ts'
 
 const SECRETS = ['s0', 's1', 's2', 's3', 's4']

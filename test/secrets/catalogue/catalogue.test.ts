@@ -3,19 +3,20 @@ import {
   assignmentsOf,
   catalogueHistory,
   type GrantReference,
-  grantOf,
-  inspectSecret,
   listSecrets,
-  MAX_LABEL_KEY_BYTES,
-  MAX_LABEL_VALUE_BYTES,
-  MAX_LABELS,
-  MAX_REFERENCES,
-  MAX_SECRET_BYTES,
   SecretsError,
   secretByName,
   secretCatalogue,
 } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import { grantOf, inspectSecret } from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import {
+  MAX_LABEL_KEY_BYTES,
+  MAX_LABEL_VALUE_BYTES,
+  MAX_LABELS,
+  MAX_SECRET_BYTES,
+} from '../../../packages/secrets/src/limits.ts'
+import { MAX_REFERENCES } from '../../../packages/secrets/src/reference.ts'
 import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from './catalogue-driver.ts'
 
 const MARK = 'hunter2-marked-value'

@@ -4,13 +4,13 @@ import {
   createHold,
   decodeAssignmentSet,
   encodeAssignmentSet,
-  inspectSecret,
   memoryMount,
   type SecretCatalogueCommand,
   secretCatalogue,
   withdraw,
 } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import { inspectSecret } from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 
 const { initial, decide, evolve } = secretCatalogue
 const create = { type: 'create', id: 's1', name: 'card', value: Uint8Array.of(1), now: 1 }

@@ -1,17 +1,18 @@
 import {
   assignmentsOf,
   catalogueHistory,
+  listSecrets,
+  type SecretCatalogueCommand,
+  secretCatalogue,
+} from '@leastwise/secrets/parts'
+import { describe, expect, it } from 'vitest'
+import {
   changedSecrets,
   grantOf,
   inspectSecret,
-  listSecrets,
-  MAX_KEPT_VALUES,
-  MAX_VERSIONS,
-  type SecretCatalogueCommand,
-  secretCatalogue,
   secretVersions,
-} from '@leastwise/secrets/parts'
-import { describe, expect, it } from 'vitest'
+} from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { MAX_KEPT_VALUES, MAX_VERSIONS } from '../../../packages/secrets/src/limits.ts'
 import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from './catalogue-driver.ts'
 
 const update = (value: string, more: { next?: boolean; keep?: number; expiresAt?: number } = {}, now = 2000) =>

@@ -1,7 +1,6 @@
 import {
   deliver,
   type GrantReference,
-  MAX_REFERENCES,
   memoryMount,
   planDelivery,
   Secret,
@@ -9,9 +8,10 @@ import {
   type SecretReader,
   SecretsError,
   withdraw,
-  withdrawExcept,
 } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import { withdrawExcept } from '../../../packages/secrets/src/delivery/delivery.ts'
+import { MAX_REFERENCES } from '../../../packages/secrets/src/reference.ts'
 import { fullMountContract, secretMountContract } from '../../ports/secret-mount.ts'
 import { bytesOf, textOf } from '../catalogue/catalogue-driver.ts'
 

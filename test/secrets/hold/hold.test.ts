@@ -5,10 +5,10 @@ import {
   completeSet,
   createHold,
   type Hold,
-  incrementalSet,
   Secret,
 } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import { incrementalSet } from '../../../packages/secrets/src/assignments/assignment-set.ts'
 import { secretReaderContract } from '../../ports/secret-reader.ts'
 import { bytesOf, textOf } from '../catalogue/catalogue-driver.ts'
 

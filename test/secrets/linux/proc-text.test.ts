@@ -1,7 +1,15 @@
-import { MAX_PROC_TEXT_LENGTH, mountOf, parseMountInfo, parseSwaps, SecretsError } from '@leastwise/secrets/parts'
+import { SecretsError } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { handlesSignal, parseProcessStat, parseProcessUsers } from '../../../packages/secrets/src/linux/proc-text.ts'
+import {
+  handlesSignal,
+  MAX_PROC_TEXT_LENGTH,
+  mountOf,
+  parseMountInfo,
+  parseProcessStat,
+  parseProcessUsers,
+  parseSwaps,
+} from '../../../packages/secrets/src/linux/proc-text.ts'
 import vectors from '../../vectors/secrets/proc.json' with { type: 'json' }
 
 const total = (parse: (text: string) => unknown, text: string): void => {

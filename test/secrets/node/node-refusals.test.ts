@@ -3,7 +3,7 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createManualClock } from '@leastwise/secrets/node'
-import { openTmpfsMount, placeSecrets, planIsolation, receiveSecrets } from '@leastwise/secrets/node/parts'
+import { placeSecrets, planIsolation, receiveSecrets } from '@leastwise/secrets/node/parts'
 import { Secret } from '@leastwise/secrets/parts'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import {
@@ -19,6 +19,7 @@ import { tmpfsCandidates } from '../../../packages/secrets/src/node/tmpfs/choose
 import { holdsExactly } from '../../../packages/secrets/src/node/tmpfs/placed-files.ts'
 import { proveTmpfs } from '../../../packages/secrets/src/node/tmpfs/prove-tmpfs.ts'
 import { swapActive } from '../../../packages/secrets/src/node/tmpfs/swap.ts'
+import { openTmpfsMount } from '../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { overwrite, wiping } from '../../../packages/secrets/src/node/tmpfs/wipe-directory.ts'
 import { createWorkerTasks } from '../../../packages/secrets/src/node/worker/worker-tasks.ts'
 import { MAX_REFERENCES } from '../../../packages/secrets/src/reference.ts'

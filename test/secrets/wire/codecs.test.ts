@@ -9,9 +9,9 @@ import {
   decodeCatalogueEvent,
   encodeAssignmentSet,
   encodeCatalogueEvent,
-  incrementalSet,
 } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import { incrementalSet } from '../../../packages/secrets/src/assignments/assignment-set.ts'
 import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from '../catalogue/catalogue-driver.ts'
 
 const catalogue = driveCatalogue()

@@ -1,13 +1,6 @@
-import {
-  memoryMount,
-  parseTemplate,
-  planDelivery,
-  Secret,
-  SecretsError,
-  type Template,
-  type TemplateFormat,
-} from '@leastwise/secrets/parts'
+import { memoryMount, planDelivery, Secret, SecretsError, type Template } from '@leastwise/secrets/parts'
 import { expect, it } from 'vitest'
+import { parseTemplate, type TemplateFormat } from '../../../../packages/secrets/src/extras/templates/parse-template.ts'
 import { openTaskSecrets } from '../../../packages/agent/src/secrets/task-secrets.ts'
 
 type Texts = Readonly<Record<string, readonly [text: string, format: TemplateFormat]>>

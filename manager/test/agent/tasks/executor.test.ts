@@ -1,6 +1,6 @@
 import { systemClock } from '@leastwise/identity/node'
-import { openTmpfsMount } from '@leastwise/secrets/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { openTmpfsMount } from '../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { freshRoot } from '../../../../test/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../../test/support/probes.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'

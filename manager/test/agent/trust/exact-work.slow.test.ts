@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process'
 import { quoteForShell } from '@leastwise/base'
-import { parseTemplate, type Template, type TemplateFormat } from '@leastwise/secrets/parts'
+import type { Template } from '@leastwise/secrets/parts'
 import type { ContainerSpec, Task } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
+import { parseTemplate, type TemplateFormat } from '../../../../packages/secrets/src/extras/templates/parse-template.ts'
 import {
   ENV_TEMPLATES_LABEL,
   HANDLER_LABEL,

@@ -7,9 +7,11 @@ import { connect as connectTls } from 'node:tls'
 import { type Manager, type ManagerEvent, type NodeEvent, openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { systemClock, systemRandom } from '@leastwise/identity/node'
-import { joinCluster, openStreamLink, STREAM_ADDRESS } from '@leastwise/swarm/node'
+import { joinCluster } from '@leastwise/swarm/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
+import { STREAM_ADDRESS } from '../../../packages/swarm/src/client/address.ts'
+import { openStreamLink } from '../../../packages/swarm/src/node/client/manager-link.ts'
 import { listenForTest, ORIGIN, proveRequest, verdictOf } from '../support/proof-support.ts'
 
 const PATIENT = { timeout: 30_000 }

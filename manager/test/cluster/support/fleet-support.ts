@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
-import { nodeOf, parseNodeId } from '@leastwise/identity/parts'
+import { parseNodeId } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
+import { nodeOf } from '../../../../packages/identity/src/membership/membership-state.ts'
 import { createJob } from '../../../packages/contract/src/events/job.ts'
 import { removeExpiredEntries } from '../../../packages/manager/src/nodes/eviction/remove-expired.ts'
 import { forgetPresenceOfRemovedNodes } from '../../../packages/manager/src/nodes/forget-presence.ts'

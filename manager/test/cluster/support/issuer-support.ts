@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import { type ConnectionOptions, connect } from 'node:tls'
+import { parseNodeSubject } from '@leastwise/identity/internal'
+import { clearWrapper } from '@leastwise/identity/node/internal'
 import {
-  clearWrapper,
   clientContextOptions,
   createNodeKey,
   exportPrivateKey,
@@ -14,7 +15,6 @@ import {
   formatCertificateChain,
   parseCertificate,
   parseCertificateChain,
-  parseNodeSubject,
 } from '@leastwise/identity/parts'
 import {
   authorityKeyId,

@@ -1,7 +1,9 @@
+import { parseNodeSubject } from '@leastwise/identity/internal'
 import type { TlsIdentity } from '@leastwise/identity/node/parts'
-import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity/parts'
-import { CODE_TRAILER } from '@leastwise/swarm'
-import { createPendingKey, openManagerLink } from '@leastwise/swarm/node'
+import { parseCertificateChain } from '@leastwise/identity/parts'
+import { openManagerLink } from '@leastwise/swarm/node'
+import { createPendingKey } from '@leastwise/swarm/node/internal'
+import { CODE_TRAILER } from '../../../packages/swarm/src/wire/status.ts'
 
 /** Asks for a new certificate as this identity: the next one, or why there is none. */
 export async function renewAt(

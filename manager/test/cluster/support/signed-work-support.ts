@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node/parts'
+import { clearWrapper } from '@leastwise/identity/node/internal'
 import type { ContainerSpec, SecretFile, Task } from '@leastwise/swarm'
 import { createTrust } from '@leastwise/trust'
 import { createPublisher, directorySource, type PublisherOptions, systemTrust } from '@leastwise/trust/node'

@@ -1,7 +1,8 @@
 import type { SecretSource } from '@leastwise/cluster/sources'
 import { memoryLog, RaftLogError } from '@leastwise/raftlog'
-import { inspectSecret, Secret, SecretsError, secretHasValue } from '@leastwise/secrets/parts'
+import { Secret, SecretsError } from '@leastwise/secrets/parts'
 import { onTestFinished } from 'vitest'
+import { inspectSecret, secretHasValue } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import {
   createExternalSources,

@@ -1,5 +1,6 @@
-import { type AuthorityState, clusterAuthority, type FoundedAuthority, issuingPartsOf } from '@leastwise/identity/parts'
+import { type AuthorityState, clusterAuthority, type FoundedAuthority } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { issuingPartsOf } from '../../../../packages/identity/src/rotation/bundles.ts'
 import {
   apply,
   crossed,

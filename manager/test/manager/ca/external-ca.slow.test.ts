@@ -1,6 +1,7 @@
 import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
+import { parseNodeSubject } from '@leastwise/identity/internal'
 import { createNodeKey, exportPrivateKey, httpsPost, systemVerifier } from '@leastwise/identity/node/parts'
 import {
   createCsr,
@@ -10,7 +11,6 @@ import {
   parseCfsslUrl,
   parseClusterId,
   parseNodeId,
-  parseNodeSubject,
   parseTrustBundle,
 } from '@leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

@@ -1,5 +1,6 @@
+import { managerOfIntermediate } from '@leastwise/identity/internal'
 import { systemVerifier } from '@leastwise/identity/node'
-import { managerOfIntermediate, parseCertificate, verifyPeer } from '@leastwise/identity/parts'
+import { parseCertificate, verifyPeer } from '@leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { until } from '../../../../test/support/until.ts'
 import type { CaAnswer, IssuerAnswer, RootAnswer } from '../../../packages/contract/src/answers/ca.ts'

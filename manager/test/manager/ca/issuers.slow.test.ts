@@ -11,9 +11,6 @@ import {
   evictionsIn,
   formatCertificateChain,
   issueCertificate,
-  issuingPartsOf,
-  managerOfIntermediate,
-  nodeOf,
   openAuthority,
   parseCertificate,
   parseCertificateChain,
@@ -21,8 +18,12 @@ import {
   type Role,
 } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
-import { createId, hashPublicKey } from '@leastwise/tokens/parts'
+import { createId } from '@leastwise/tokens/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { managerOfIntermediate } from '../../../../packages/identity/src/intermediate/intermediate-manager.ts'
+import { nodeOf } from '../../../../packages/identity/src/membership/membership-state.ts'
+import { issuingPartsOf } from '../../../../packages/identity/src/rotation/bundles.ts'
+import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
 import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../packages/manager/src/ca/issuing/issuer-key.ts'
 import {
   ISSUER_REQUEST_LIFETIME_MS,

@@ -1,17 +1,17 @@
 import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   createCsr,
-  issuingPartsOf,
-  localAuthority,
-  nodeOf,
   openAuthority,
   parseCertificateChain,
   parseZone,
   type SigningAuthority,
 } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
-import { hashPublicKey } from '@leastwise/tokens/parts'
 import { describe, expect, it, vi } from 'vitest'
+import { localAuthority } from '../../../../packages/identity/src/external/signing-authority.ts'
+import { nodeOf } from '../../../../packages/identity/src/membership/membership-state.ts'
+import { issuingPartsOf } from '../../../../packages/identity/src/rotation/bundles.ts'
+import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
 import { DAY, issuingManager } from '../../../../test/identity/support/intermediate-support.ts'
 import { crossed, rootOfCluster, start, testRoot } from '../../../../test/identity/support/rotation-support.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../../test/support/test-authority.ts'

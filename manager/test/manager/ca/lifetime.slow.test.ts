@@ -1,7 +1,7 @@
 import { systemClock, systemRandom } from '@leastwise/identity/node'
-import { DEFAULT_SHORTENING_WINDOW } from '@leastwise/identity/parts'
 import { joinCluster, type ManagerLink, openManagerLink } from '@leastwise/swarm/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { DEFAULT_SHORTENING_WINDOW } from '../../../../packages/identity/src/extras/renewal-batches/overlong.ts'
 import { until } from '../../../../test/support/until.ts'
 import type { ClusterSettingsAnswer } from '../../../packages/contract/src/answers/settings.ts'
 import { type Manager, Sandbox } from '../../cluster/support/cluster-processes.ts'

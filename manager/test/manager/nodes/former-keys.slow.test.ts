@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { parseNodeSubject } from '@leastwise/identity/internal'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -13,15 +14,14 @@ import {
   createCsr,
   formatCertificateChain,
   issueCertificate,
-  MAX_LIVE_CERTIFICATES,
   openAuthority,
   parseCertificate,
   parseCertificateChain,
   parseClusterId,
   parseNodeId,
-  parseNodeSubject,
 } from '@leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { MAX_LIVE_CERTIFICATES } from '../../../../packages/identity/src/membership/node-record.ts'
 import { until } from '../../../../test/support/until.ts'
 import type { CaAnswer, RootAnswer } from '../../../packages/contract/src/answers/ca.ts'
 import type { AutolockAnswer } from '../../../packages/contract/src/answers/keys.ts'

@@ -1,6 +1,7 @@
-import { DEFAULT_ROTATION_POLICY, listNodes } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
+import { listNodes } from '../../../../packages/identity/src/membership/membership-state.ts'
+import { DEFAULT_ROTATION_POLICY } from '../../../../packages/identity/src/rotation/policy.ts'
 import { shouldDrainOldRootConnections } from '../../../packages/manager/src/ca/root/exposed-root.ts'
 import { startRootRotation } from '../../../packages/manager/src/ca/root/start-rotation.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'

@@ -1,14 +1,9 @@
-import {
-  type MembershipCommand,
-  nodeOf,
-  type PeerIdentity,
-  parseClusterId,
-  parseNodeId,
-} from '@leastwise/identity/parts'
+import { type MembershipCommand, type PeerIdentity, parseClusterId, parseNodeId } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { nodeOf } from '../../../../packages/identity/src/membership/membership-state.ts'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { createPeerAuthorization } from '../../../packages/manager/src/nodes/peer-authorization.ts'

@@ -1,5 +1,5 @@
-import { MAX_SECRET_BYTES } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import { MAX_SECRET_BYTES } from '../../../../packages/secrets/src/limits.ts'
 import { ROUND_MS, secretOf, sourceBench, storingSource } from '../../cluster/support/source-bench.ts'
 
 const never = async (): Promise<never> => await new Promise<never>(() => undefined)

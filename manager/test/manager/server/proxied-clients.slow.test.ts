@@ -5,7 +5,6 @@ import { type IncomingMessage } from 'node:http'
 import { get } from 'node:https'
 import { join } from 'node:path'
 import { vaultSource } from '@leastwise/cluster/sources'
-import { forwardProxyFor } from '@leastwise/swarm/node'
 import { beforeEach, describe, expect, it } from 'vitest'
 import {
   ca,
@@ -17,6 +16,7 @@ import {
 import { setProxyVariables, startForwardProxy } from '../../../../test/support/forward-proxy.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { createJwtKeyResolver } from '../../../packages/manager/src/nodes/join-rules/issuer-keys.ts'
+import { forwardProxyFor } from '../../../packages/swarm/src/node/tunnel/proxy-agent.ts'
 import { textFrom } from '../../ports/secret-source.ts'
 
 const { signal } = new AbortController()

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { memoryLog } from '@leastwise/raftlog'
-import { inspectSecret } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import { inspectSecret } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { reannounceEventGeneration } from '../../../packages/manager/src/startup/announce-again.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'

@@ -1,6 +1,7 @@
 import { clearWrapper, memoryLog, RaftLogError, type SealedLog } from '@leastwise/raftlog'
-import { inspectSecret, listSecrets, secretByName } from '@leastwise/secrets/parts'
+import { listSecrets, secretByName } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import { inspectSecret } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 import { createSecret, createSecretWithId, mintToken } from '../../cluster/support/cluster-support.ts'

@@ -1,6 +1,7 @@
-import { issuingPartsOf, trustBundleOf } from '@leastwise/identity/parts'
-import { assignmentsOf, type SecretCatalogueState, secretVersions } from '@leastwise/secrets/parts'
+import { assignmentsOf, type SecretCatalogueState } from '@leastwise/secrets/parts'
 import { expect, it } from 'vitest'
+import { issuingPartsOf, trustBundleOf } from '../../../../packages/identity/src/rotation/bundles.ts'
+import { secretVersions } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { founded } from '../../../../test/identity/support/rotation-support.ts'
 import stored from '../../../../test/vectors/secrets/changed-secret.json' with { type: 'json' }
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'

@@ -1,7 +1,9 @@
-import { authorityEvents, rootIdOf, trustBundleOf } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { listSecrets } from '@leastwise/secrets'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { authorityEvents } from '../../../../packages/identity/src/rotation/authority-state.ts'
+import { trustBundleOf } from '../../../../packages/identity/src/rotation/bundles.ts'
+import { rootIdOf } from '../../../../packages/identity/src/rotation/root-id.ts'
 import {
   crossed,
   founded,

@@ -1,5 +1,5 @@
 import { parseNodeId } from '@leastwise/identity'
-import { createMemberKey, type EtcdClient, EtcdLogError, MAX_MEMBERS, type SharedLog } from '@leastwise/raftlog-etcd'
+import { createMemberKey, type EtcdClient, EtcdLogError, type SharedLog } from '@leastwise/raftlog-etcd'
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
@@ -20,6 +20,7 @@ import {
   MAX_ADMISSION_REQUEST_AGE_MS,
 } from '../../../packages/manager/src/stores/etcd/admission-statement.ts'
 import { openSharedStore } from '../../../packages/manager/src/stores/shared/shared-store.ts'
+import { MAX_MEMBERS } from '../../../packages/raftlog-etcd/src/keys/roster.ts'
 import { CLUSTER, testCluster } from '../../raftlog-etcd/etcd-support.ts'
 import { useNativeX25519 } from '../../raftlog-etcd/native-x25519.ts'
 

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper, openKeyFile } from '@leastwise/identity/node/parts'
+import { openKeyFile } from '@leastwise/identity/node/parts'
 import {
   createLog,
   fileKeyStore,
@@ -12,18 +12,15 @@ import {
   systemRandom,
   writeBackupFile,
 } from '@leastwise/raftlog/node/parts'
+import { createBackup, type LogFiles, RaftLogError, type SealedLog, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { describe, expect, it } from 'vitest'
+import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
 import {
-  createBackup,
   decodeKeyring,
   encodeKeyring,
-  type LogFiles,
   openKeyring,
-  RaftLogError,
-  type SealedLog,
-  unlockKeyWrapper,
   wrapKeyring,
-} from '@leastwise/raftlog/parts'
-import { describe, expect, it } from 'vitest'
+} from '../../../../packages/raftlog/src/keys/keyring.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { createManagerKeys } from '../../../packages/manager/src/keys/manager-keys.ts'

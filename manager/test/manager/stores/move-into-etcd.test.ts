@@ -1,12 +1,13 @@
 import { join } from 'node:path'
 import { clearWrapper } from '@leastwise/raftlog'
 import { createLog, fileKeyStore, nodeCipherSuite } from '@leastwise/raftlog/node'
-import { openMemberKey, openSharedLog } from '@leastwise/raftlog-etcd'
+import { openMemberKey } from '@leastwise/raftlog-etcd'
 import { expect, it } from 'vitest'
 import { readAll, utf8 } from '../../../../test/raftlog/support/log-support.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { claimCluster } from '../../../packages/manager/src/stores/etcd/cluster-claim.ts'
 import { moveIntoEtcd } from '../../../packages/manager/src/stores/etcd/move-into-etcd.ts'
+import { openSharedLog } from '../../../packages/raftlog-etcd/src/open-shared-log.ts'
 import { testCluster } from '../../raftlog-etcd/etcd-support.ts'
 
 const { signal } = new AbortController()

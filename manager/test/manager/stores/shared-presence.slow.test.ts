@@ -17,8 +17,9 @@ import {
   type Role,
 } from '@leastwise/identity/parts'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
-import { createId, hashPublicKey } from '@leastwise/tokens/parts'
+import { createId } from '@leastwise/tokens/parts'
 import { expect, it } from 'vitest'
+import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
 import { VERSION } from '../../../packages/contract/src/system/version.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import type { ManagerIdentity } from '../../../packages/manager/src/keys/manager-keys.ts'

@@ -4,10 +4,11 @@ import { connect, createServer as createTcpServer } from 'node:net'
 import { pipeline } from 'node:stream'
 import { createServer } from 'node:tls'
 import { openManager } from '@leastwise/cluster'
-import { systemClock as clock, createPendingKey, peerOf, serverContextOptions } from '@leastwise/identity/node/parts'
-import * as pureSwarm from '@leastwise/swarm'
-import * as nodeSwarm from '@leastwise/swarm/node'
+import { systemClock as clock, peerOf, serverContextOptions } from '@leastwise/identity/node/parts'
+import * as pureSwarm from '@leastwise/swarm/internal'
+import * as nodeSwarm from '@leastwise/swarm/node/internal'
 import { expect } from 'vitest'
+import { createPendingKey } from '../../../../packages/identity/src/node/keys/next-key.ts'
 import { entry } from '../../../../test/mistakes/support/catalogue.ts'
 import {
   newId,
@@ -23,6 +24,7 @@ import { listen } from '../../../../test/mistakes/support/network.ts'
 import { port } from '../../../../test/mistakes/support/values.ts'
 import { raw } from '../../../../test/mistakes/support/watch.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
+import { parseManagerAddress } from '../../../packages/swarm/src/client/address.ts'
 import { createCallQueues } from '../../../packages/swarm/src/node/server/call-queues.ts'
 import { DESCRIPTION } from '../../support/swarm-probe.ts'
 
@@ -45,7 +47,7 @@ entry(
     const { token } = await manager.tokens.create({ role: 'worker' })
     // Behind a proxy, the agent learns another address, and saves it.
     const proxy = createTcpServer((socket) =>
-      pipeline(socket, connect(pureSwarm.parseManagerAddress(manager.address)), socket, pass),
+      pipeline(socket, connect(parseManagerAddress(manager.address)), socket, pass),
     )
     const [managers, ports] = [[`127.0.0.1:${await listen(proxy)}`] as const, { clock, random, signal }]
     await fails(() =>

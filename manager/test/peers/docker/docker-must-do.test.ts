@@ -1,6 +1,7 @@
 import { createNodeKey } from '@leastwise/identity/node'
-import { createCsr, MIN_LIFETIME_MS } from '@leastwise/identity/parts'
+import { createCsr } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
+import { MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
 import { until, watchFor } from '../../../../test/peers/support/until.ts'

@@ -1,6 +1,6 @@
 import { systemClock as clock } from '@leastwise/base/node'
-import { openTmpfsMount } from '@leastwise/secrets/node/parts'
 import { expect, it, onTestFinished } from 'vitest'
+import { openTmpfsMount } from '../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { freshRoot } from '../../../../test/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../../test/support/probes.ts'
 import { CONTAINER_OWNER_LABELS, containerNameOf } from '../../../packages/runner/src/containers/container-config.ts'

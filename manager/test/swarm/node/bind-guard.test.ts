@@ -2,14 +2,13 @@ import { once } from 'node:events'
 import { createSecureServer } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import { connect } from 'node:tls'
-import {
-  clientContextOptions,
-  dangerouslyExposeManagerToTheInternet,
-  guardedListen,
-  serverContextOptions,
-} from '@leastwise/identity/node/parts'
+import { clientContextOptions, serverContextOptions } from '@leastwise/identity/node/parts'
 import { createSwarmServer } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished } from 'vitest'
+import {
+  dangerouslyExposeManagerToTheInternet,
+  guardedListen,
+} from '../../../../packages/identity/src/node/extras/bind-guard/bind-guard.ts'
 import { identityOf } from '../../../../test/identity/support/tls-support.ts'
 import { testCluster } from '../../../../test/support/test-authority.ts'
 

@@ -5,17 +5,18 @@ import {
   clientContextOptions,
   createNodeKey,
   exportPrivateKey,
-  guardedListen,
   peerOf,
   serverContextOptions,
   systemDigest,
   systemRandom,
   systemVerifier,
 } from '@leastwise/identity/node/parts'
-import { createCsr, issueOperatorCertificate } from '@leastwise/identity/parts'
+import { createCsr } from '@leastwise/identity/parts'
 import { ACCESS_TABLE } from '@leastwise/swarm'
 import { createSwarmServer } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished } from 'vitest'
+import { guardedListen } from '../../../../packages/identity/src/node/extras/bind-guard/bind-guard.ts'
+import { issueOperatorCertificate } from '../../../../packages/identity/src/operator/issue-operator.ts'
 import { identityOf } from '../../../../test/identity/support/tls-support.ts'
 import { testCluster, testNodeId } from '../../../../test/support/test-authority.ts'
 

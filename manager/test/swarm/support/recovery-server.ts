@@ -9,7 +9,6 @@ import {
   systemVerifier,
 } from '@leastwise/identity/node/parts'
 import {
-  createRecoveryChallenges,
   type Membership,
   type MembershipCommand,
   membership,
@@ -22,8 +21,9 @@ import {
 } from '@leastwise/identity/parts'
 import { createSessionRegistry, createSwarmRoutes, type NodeCredentials, type SwarmManager } from '@leastwise/swarm'
 import { createSwarmServer } from '@leastwise/swarm/node'
-import { hashPublicKey } from '@leastwise/tokens/parts'
 import { onTestFinished } from 'vitest'
+import { createRecoveryChallenges } from '../../../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
+import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
 import { type TestCluster, type TestNodeOptions, testCluster } from '../../../../test/support/test-authority.ts'
 import { type FakeManager, fakeManager } from '../../support/swarm-fake.ts'
 import { credentialsOf } from '../../support/swarm-server.ts'

@@ -1,3 +1,3 @@
 // What the other packages of this repository import. No installed manifest has this entry point.
 
-export * from './parts.ts'
+export * from './index.ts'

@@ -11,10 +11,11 @@ import {
   openIdentity,
   systemVerifier,
 } from '@leastwise/identity/node'
-import { noEvictions, verifyEvictionList } from '@leastwise/identity/parts'
+import { noEvictions } from '@leastwise/identity/parts'
 import { openSecrets } from '@leastwise/secrets/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
+import { verifyEvictionList } from '../../../../packages/identity/src/eviction/signed-list.ts'
 import { encodeCommonName } from '../../../../packages/identity/src/node/blocks/request-subject.ts'
 import { signCsr } from '../../../../packages/identity/src/request/csr.ts'
 import { blocks } from '../../../docs/blocks.ts'

@@ -7,14 +7,13 @@ import {
   type EvictionView,
   encodeEvictionView,
   evictionBook,
-  isNodeEvicted,
-  MAX_EVICTION_VIEW_BYTES,
   noEvictions,
   viewOf,
-  withEvictions,
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { isNodeEvicted, withEvictions } from '../../../../packages/identity/src/eviction/eviction-set.ts'
+import { MAX_EVICTION_VIEW_BYTES } from '../../../../packages/identity/src/eviction/view-codec.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'

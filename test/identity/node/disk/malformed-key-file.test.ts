@@ -1,7 +1,8 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { MAX_COMPANIONS, openKeyFile } from '@leastwise/identity/node/parts'
+import { openKeyFile } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
+import { MAX_COMPANIONS } from '../../../../packages/identity/src/node/keys/key-file-content.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { memoryDisk } from '../../support/memory-disk.ts'
 

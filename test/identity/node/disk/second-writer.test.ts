@@ -1,7 +1,6 @@
 import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
-  clearWrapper,
   createNodeKey,
   exportPrivateKey,
   type KeyFileContent,
@@ -11,6 +10,7 @@ import {
 import { type EvictionView, noEvictions } from '@leastwise/identity/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Files, systemFiles } from '../../../../packages/identity/src/node/disk/files.ts'
+import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testClusterId } from '../../../support/test-authority.ts'
 import { collectWarnings } from '../../../support/warnings.ts'

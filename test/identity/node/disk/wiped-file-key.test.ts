@@ -1,7 +1,8 @@
 import { join } from 'node:path'
-import { clearWrapper, openKeyFile } from '@leastwise/identity/node/parts'
+import { openKeyFile } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { ownWrapper } from '../../../../packages/base/src/copies/unwrapped-keys.ts'
+import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 

@@ -2,13 +2,12 @@ import {
   type Authorizer,
   allOf,
   allowRoles,
-  inCluster,
   type MembershipCommand,
-  member,
   membership,
   type PeerIdentity,
 } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import { inCluster, member } from '../../../../packages/identity/src/verifying/authorizer.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 10, 21)

@@ -1,5 +1,5 @@
-import { createDecisionCache } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
+import { createDecisionCache } from '../../../../packages/identity/src/node/extras/decision-cache/decision-cache.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 
 interface Counted {

@@ -14,18 +14,18 @@ import {
 import {
   type HotTls,
   hotAgent,
-  hotConnector,
   hotDispatcher,
   hotGrpcChannel,
   hotHttp2,
   hotTls,
   type ManagerTrust,
-  secureContextOptions,
   type TlsIdentity,
 } from '@leastwise/identity/node/parts'
 import { evictionBook, viewOf } from '@leastwise/identity/parts'
 import * as undici from 'undici'
 import { onTestFinished } from 'vitest'
+import { hotConnector } from '../../../../packages/identity/src/node/tls/hot-dispatcher.ts'
+import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 import { closedAtEnd, memoryCa, newGrant } from '../../blocks/support.ts'
 import {

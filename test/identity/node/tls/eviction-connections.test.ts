@@ -10,12 +10,12 @@ import type { TLSSocket } from 'node:tls'
 import {
   clientContextOptions,
   createConnectionRegistry,
-  createDecisionCache,
   peerOf,
   serverContextOptions,
 } from '@leastwise/identity/node/parts'
 import { type EvictionBook, evictionBook, notEvicted, type PeerIdentity, viewOf } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { createDecisionCache } from '../../../../packages/identity/src/node/extras/decision-cache/decision-cache.ts'
 import { type TestCluster, type TestNode, testCluster } from '../../../support/test-authority.ts'
 import { dial, identityOf, listen } from '../../support/tls-support.ts'
 

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events'
 import { type ClientHttp2Stream, createSecureServer } from 'node:http2'
-import { resetsApart, serverContextOptions } from '@leastwise/identity/node/parts'
+import { resetsApart } from '@leastwise/base/node'
+import { serverContextOptions } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { lastLineOf, leavesAfterFirstCall } from '../../../support/leaving-peer.ts'
 import { testCluster } from '../../../support/test-authority.ts'

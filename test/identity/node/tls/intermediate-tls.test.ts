@@ -4,7 +4,6 @@ import {
   createNodeKey,
   exportPrivateKey,
   type LocalSigner,
-  observePeer,
   peerOf,
   serverContextOptions,
   systemVerifier,
@@ -15,10 +14,11 @@ import {
   createCsr,
   formatCertificateChain,
   issueCertificate,
-  rootIdOf,
   verifyPeerSync,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { observePeer } from '../../../../packages/identity/src/node/extras/phased-rotation/observe-peer.ts'
+import { rootIdOf } from '../../../../packages/identity/src/rotation/root-id.ts'
 import { type TestCluster, testCluster, testNodeId } from '../../../support/test-authority.ts'
 import { codeOf } from '../../support/forge.ts'
 import { type Forged, forgeries } from '../../support/intermediate-forgeries.ts'

@@ -19,7 +19,6 @@ import {
 import {
   allowRoles,
   createCsr,
-  createEvictionPublisher,
   type EvictionBook,
   evictionBook,
   formatCertificateChain,
@@ -28,6 +27,7 @@ import {
   issueCertificate,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { createEvictionPublisher } from '../../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../support/test-authority.ts'
 import { bookWith, ofNode, signerOf } from '../../support/eviction-support.ts'

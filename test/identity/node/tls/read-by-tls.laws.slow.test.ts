@@ -7,11 +7,11 @@ import {
   parseCertificate,
   parseCsr,
   verifyCsr,
-  verifyPathSync,
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { encodeElement, encodeSequence } from '../../../../packages/identity/src/der/writer.ts'
+import { verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
 import {
   authorityKeyId,
   CA,

@@ -9,13 +9,13 @@ import {
   hotAgent,
   hotGrpcChannel,
   hotTls,
-  secureContextOptions,
   serverContextOptions,
 } from '@leastwise/identity/node/parts'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { httpsPost } from '../../../../packages/identity/src/node/external/https-post.ts'
 import { createAnonymousDialer } from '../../../../packages/identity/src/node/tls/anonymous-dialer.ts'
 import type { ManagerTrust } from '../../../../packages/identity/src/node/tls/manager-check.ts'
+import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
 import { listenForTest, setProxyVariables } from '../../../support/forward-proxy.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 import { codeOf } from '../../blocks/grpc-support.ts'

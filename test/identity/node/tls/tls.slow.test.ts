@@ -9,7 +9,6 @@ import {
   hotTls,
   openSigner,
   peerOf,
-  secureContextOptions,
   serverContextOptions,
   systemVerifier,
 } from '@leastwise/identity/node/parts'
@@ -18,11 +17,12 @@ import {
   type ClusterId,
   formatCertificateChain,
   type MembershipCommand,
-  member,
   membership,
   parseTrustBundle,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
+import { member } from '../../../../packages/identity/src/verifying/authorizer.ts'
 import { type TestCluster, type TestNode, testCluster, testClusterId } from '../../../support/test-authority.ts'
 import { thrownBy } from '../../../support/thrown-by.ts'
 import { crossSigned } from '../../support/cross-signed.ts'

@@ -1,13 +1,6 @@
 import { inspect } from 'node:util'
 import { ageWrapper, systemRandom } from '@leastwise/raftlog/node/parts'
-import {
-  anyOf,
-  type KeyWrapper,
-  memoryLog,
-  restoreBackup,
-  unlockKeyWrapper,
-  verifyBackup,
-} from '@leastwise/raftlog/parts'
+import { anyOf, type KeyWrapper, memoryLog, unlockKeyWrapper, verifyBackup } from '@leastwise/raftlog/parts'
 import {
   Decrypter,
   Encrypter,
@@ -17,6 +10,7 @@ import {
   identityToRecipient,
 } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
+import { restoreBackup } from '../../../../packages/raftlog/src/extras/backup/restore-backup.ts'
 import { backupOf, inPieces, restoreOn, suite } from '../../support/backup-support.ts'
 import { crashDisk } from '../../support/crash-disk.ts'
 import { createOn, openOn, partsOn, readAll, utf8 } from '../../support/log-support.ts'

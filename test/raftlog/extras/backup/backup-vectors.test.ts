@@ -1,14 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import {
-  decodeAnchorHead,
-  encodeAnchorHead,
-  memoryLog,
-  type RandomSource,
-  unlockKeyWrapper,
-  verifyBackup,
-} from '@leastwise/raftlog/parts'
+import { memoryLog, type RandomSource, unlockKeyWrapper, verifyBackup } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { decodeAnchorHead, encodeAnchorHead } from '../../../../packages/raftlog/src/anchor/anchor-head.ts'
 import { headAt } from '../../../ports/anchor.ts'
 import { backupOf, inPieces, restoreOn, suite } from '../../support/backup-support.ts'
 import { crashDisk } from '../../support/crash-disk.ts'

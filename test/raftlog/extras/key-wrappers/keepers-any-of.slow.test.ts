@@ -1,14 +1,8 @@
 import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node/parts'
-import {
-  anyOf,
-  clearWrapper,
-  type KeyWrapper,
-  RaftLogError,
-  unlockKeyWrapper,
-  wrapperIdsOf,
-} from '@leastwise/raftlog/parts'
+import { anyOf, clearWrapper, type KeyWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { wrapperIdsOf } from '../../../../packages/raftlog/src/extras/key-wrappers/any-of.ts'
 import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'

@@ -1,8 +1,10 @@
 import { webcrypto } from 'node:crypto'
 import { inspect } from 'node:util'
-import { type SubtleWrapping, type WebCryptoWrapperOptions, webCryptoWrapper } from '@leastwise/raftlog/node/parts'
-import { anyOf, type KeyWrapper, unlockKeyWrapper, wrapperIdsOf } from '@leastwise/raftlog/parts'
+import { type SubtleWrapping, webCryptoWrapper } from '@leastwise/raftlog/node/parts'
+import { anyOf, type KeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { wrapperIdsOf } from '../../../../packages/raftlog/src/extras/key-wrappers/any-of.ts'
+import type { WebCryptoWrapperOptions } from '../../../../packages/raftlog/src/extras/key-wrappers/web-crypto.ts'
 import { keyWrapperContract } from '../../../ports/key-wrapper.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 

@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import {
   createLog,
-  dataKeyCache,
   fileKeyStore,
   nodeCipherSuite,
   nodeFiles,
@@ -23,6 +22,7 @@ import {
 } from '@leastwise/raftlog/parts'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { MAX_BODY_BYTES, MAX_FRAME_BYTES } from '../../../../packages/raftlog/src/format/frame.ts'
+import { dataKeyCache } from '../../../../packages/raftlog/src/node/keys/data-key-cache.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { utf8 } from '../../support/log-support.ts'

@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
-import { type Inspected, MAX_FINDINGS, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { type Inspected, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { MAX_FINDINGS } from '../../../../packages/raftlog/src/extras/repair/verify-log.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../../support/crash-disk.ts'
 import { createOn, openOn, utf8 } from '../../support/log-support.ts'

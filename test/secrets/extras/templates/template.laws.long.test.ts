@@ -1,9 +1,11 @@
 import { spawnSync } from 'node:child_process'
-import { parseTemplate, renderTemplate, Secret, SecretsError, type TemplateFormat } from '@leastwise/secrets/parts'
+import { Secret, SecretsError } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import ini from 'ini'
 import { expect, it } from 'vitest'
 import { parse as parseYaml } from 'yaml'
+import { parseTemplate, type TemplateFormat } from '../../../../packages/secrets/src/extras/templates/parse-template.ts'
+import { renderTemplate } from '../../../../packages/secrets/src/extras/templates/template.ts'
 import { codePoint } from '../../../support/code-point.ts'
 
 type Values = Readonly<Record<string, string | Uint8Array>>

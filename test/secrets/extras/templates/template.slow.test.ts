@@ -1,12 +1,12 @@
+import { Secret } from '@leastwise/secrets/parts'
+import { describe, expect, it } from 'vitest'
 import {
   MAX_PLACES,
   parseTemplate,
-  readTemplates,
-  renderTemplate,
-  Secret,
   type TemplateFormat,
-} from '@leastwise/secrets/parts'
-import { describe, expect, it } from 'vitest'
+} from '../../../../packages/secrets/src/extras/templates/parse-template.ts'
+import { renderTemplate } from '../../../../packages/secrets/src/extras/templates/template.ts'
+import { readTemplates } from '../../../../packages/secrets/src/extras/templates/templated-files.ts'
 
 const secret = (value: string): ReadonlyMap<string, Secret> => new Map([['a', Secret.copyOf(Buffer.from(value))]])
 

@@ -7,7 +7,6 @@ import {
   type IsolationCapabilities,
   type IsolationLevel,
   type IsolationRequest,
-  openTmpfsMount,
   planIsolation,
   probeIsolation,
   startTask,
@@ -22,6 +21,7 @@ import {
   withdraw,
 } from '@leastwise/secrets/parts'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { openTmpfsMount } from '../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { requires } from '../../../support/probes.ts'
 import { bytesOf } from '../../catalogue/catalogue-driver.ts'
 import { asOrdinaryUser, canDropUser } from '../as-ordinary-user.ts'

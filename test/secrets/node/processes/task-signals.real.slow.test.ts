@@ -2,10 +2,8 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync,
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import {
-  drawTaskUser,
   type IsolationCapabilities,
   type IsolationLevel,
-  openTmpfsMount,
   planIsolation,
   probeIsolation,
   startTask,
@@ -13,6 +11,8 @@ import {
 } from '@leastwise/secrets/node/parts'
 import { planDelivery } from '@leastwise/secrets/parts'
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest'
+import { drawTaskUser } from '../../../../packages/secrets/src/node/isolation/task-user.ts'
+import { openTmpfsMount } from '../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { requires } from '../../../support/probes.ts'
 import { freshRootUntil, isRoot } from '../tmpfs-root.ts'
 

@@ -23,22 +23,14 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import {
-  chooseTmpfs,
-  openTmpfsMount,
-  swapActive,
-  type TmpfsMount,
-  tmpfsCandidates,
-} from '@leastwise/secrets/node/parts'
-import {
-  type FileOwner,
-  MAX_SECRET_BYTES,
-  Secret,
-  type SecretFile,
-  SecretsError,
-  withdrawExcept,
-} from '@leastwise/secrets/parts'
+import { chooseTmpfs, type TmpfsMount } from '@leastwise/secrets/node/parts'
+import { type FileOwner, Secret, type SecretFile, SecretsError } from '@leastwise/secrets/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { withdrawExcept } from '../../../../packages/secrets/src/delivery/delivery.ts'
+import { MAX_SECRET_BYTES } from '../../../../packages/secrets/src/limits.ts'
+import { tmpfsCandidates } from '../../../../packages/secrets/src/node/tmpfs/choose-tmpfs.ts'
+import { swapActive } from '../../../../packages/secrets/src/node/tmpfs/swap.ts'
+import { openTmpfsMount } from '../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { fullMountContract, secretMountContract } from '../../../ports/secret-mount.ts'
 import { machineHas, requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'

@@ -1,6 +1,6 @@
 import { parseZone, type Role } from '@leastwise/identity/internal'
 import { systemDigest } from '@leastwise/identity/node/internal'
-import { hashPublicKey } from '@leastwise/tokens/internal'
+import { hashPublicKey } from '../../../../../packages/tokens/src/token-hash.ts'
 import { type TestNode, testCluster } from '../../../../../test/support/test-authority.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/manager/src/state/cluster-state.ts'

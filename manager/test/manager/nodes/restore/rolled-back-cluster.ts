@@ -13,6 +13,7 @@ import {
   type Role,
   signEvictionList,
 } from '@leastwise/identity/internal'
+import { createPendingKey } from '@leastwise/identity/node/internal'
 import {
   systemClock as clock,
   createNodeKey,
@@ -24,7 +25,7 @@ import {
   systemVerifier as verifier,
 } from '@leastwise/identity/node/parts'
 import type { NodeCredentials } from '@leastwise/swarm'
-import { createPendingKey, openManagerLink } from '@leastwise/swarm/node'
+import { openManagerLink } from '@leastwise/swarm/node'
 import { onTestFinished, vi } from 'vitest'
 import { copyData } from '../../../../../test/support/copy-data.ts'
 import { tempDir } from '../../../../../test/support/temp-dir.ts'

@@ -1,9 +1,9 @@
 import { whenAborted } from '@leastwise/base'
-import { formatManagerAddress, parseManagerAddress } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isCollected } from '../../../../../test/support/garbage.ts'
 import { seededRandom } from '../../../../../test/support/seeded-random.ts'
+import { formatManagerAddress, parseManagerAddress } from '../../../../packages/swarm/src/client/address.ts'
 import {
   computeMaxStatusPollPauseMs,
   nextSessionBackoff,

@@ -1,10 +1,10 @@
 import { IdentityError } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
-import { createRenewer } from '@leastwise/identity/node/parts'
-import type { Clock } from '@leastwise/swarm'
-import { CALL_TIMEOUT_MS } from '@leastwise/swarm/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { createRenewer } from '../../../../../packages/identity/src/node/keys/renewer.ts'
 import { manualClock } from '../../../../../test/support/manual-clock.ts'
+import { CALL_TIMEOUT_MS } from '../../../../packages/swarm/src/node/client/manager-link.ts'
+import type { Clock } from '../../../../packages/swarm/src/ports.ts'
 import { probeAgent } from '../../../support/swarm-probe.ts'
 import { startManager } from '../../../support/swarm-server.ts'
 

@@ -1,5 +1,5 @@
 import { systemVerifier } from '@leastwise/identity/node'
-import type { PendingKey } from '@leastwise/swarm/node'
+import type { PendingKey } from '@leastwise/identity/node/internal'
 import { describe, expect, it } from 'vitest'
 import { createPendingKeyStore } from '../../../../../packages/identity/src/node/keys/next-key.ts'
 import { testCluster } from '../../../../../test/support/test-authority.ts'

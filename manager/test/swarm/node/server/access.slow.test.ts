@@ -1,16 +1,11 @@
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { IdentityError } from '@leastwise/identity'
 import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node/parts'
-import {
-  ACCESS_TABLE,
-  checkAccess,
-  createLogBroker,
-  type LogBroker,
-  type NodeCredentials,
-  RENEWAL_METHODS,
-} from '@leastwise/swarm'
+import { ACCESS_TABLE, checkAccess, type LogBroker, type NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { testCluster } from '../../../../../test/support/test-authority.ts'
+import { RENEWAL_METHODS } from '../../../../packages/swarm/src/access.ts'
+import { createLogBroker } from '../../../../packages/swarm/src/manager/log-broker.ts'
 import { field, openCall, rawCall, rawHttp2 } from '../../../support/swarm-raw.ts'
 import { credentialsOf, type RunningManager, startManager } from '../../../support/swarm-server.ts'
 

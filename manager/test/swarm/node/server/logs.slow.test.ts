@@ -1,20 +1,14 @@
 import type { TLSSocket } from 'node:tls'
 import { toBinary } from '@bufbuild/protobuf'
 import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node/parts'
-import {
-  type Clock,
-  createLogBroker,
-  type LogBroker,
-  MAX_LOG_READERS,
-  type NodeCredentials,
-  type OutputRange,
-  type TaskOutput,
-  type Worker,
-} from '@leastwise/swarm'
-import { openManagerLink, readLogsThrough } from '@leastwise/swarm/node'
+import type { LogBroker, NodeCredentials, OutputRange, TaskOutput, Worker } from '@leastwise/swarm'
+import { openManagerLink } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../../../../test/support/until.ts'
 import { PublishLogsMessageSchema } from '../../../../packages/swarm/src/gen/docker/swarmkit/v1/log_broker_pb.ts'
+import { createLogBroker, MAX_LOG_READERS } from '../../../../packages/swarm/src/manager/log-broker.ts'
+import { readLogsThrough } from '../../../../packages/swarm/src/node/server/read-logs.ts'
+import type { Clock } from '../../../../packages/swarm/src/ports.ts'
 import { encodeOutput } from '../../../../packages/swarm/src/wire/task-output.ts'
 import { hurriedClock } from '../../../support/hurried-clock.ts'
 import { probeAgent } from '../../../support/swarm-probe.ts'

@@ -1,14 +1,9 @@
 import { systemClock, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import {
-  createEvictionPublisher,
-  type Eviction,
-  type EvictionBook,
-  evictionBook,
-  holdEvictions,
-  isSerialEvicted,
-  MAX_EVICTIONS,
-} from '@leastwise/identity/parts'
+import { type Eviction, type EvictionBook, evictionBook, holdEvictions } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
+import { MAX_EVICTIONS } from '../../../../../packages/identity/src/eviction/eviction-book.ts'
+import { isSerialEvicted } from '../../../../../packages/identity/src/eviction/eviction-set.ts'
+import { createEvictionPublisher } from '../../../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
 import { signerOf } from '../../../../../test/identity/support/eviction-support.ts'
 import { testCluster } from '../../../../../test/support/test-authority.ts'
 import { probeAgent } from '../../../support/swarm-probe.ts'

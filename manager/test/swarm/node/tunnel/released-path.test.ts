@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { createTunnelServer } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { createTunnelServer } from '../../../../packages/swarm/src/node/tunnel/tunnel-server.ts'
 
 /** A server whose manager has closed. `dial` resolves with the client's socket. */
 async function openReleasedServer() {
