@@ -4,9 +4,9 @@ import {
   nodeCipherSuite,
   openLog,
   passphraseWrapper,
+  systemRandom as random,
   readBackupFile,
   restoreLog,
-  systemRandom as random,
   writeBackupFile,
 } from 'leastwise/raftlog/node'
 import { ids, place } from './place.mjs'

@@ -1,15 +1,10 @@
-import { anyOf, clearWrapper, unlockKeyWrapper } from 'leastwise/raftlog'
-import { combineShares, splitUnlockKey } from 'leastwise/raftlog'
-import { openLog, passphraseWrapper } from 'leastwise/raftlog/node'
-import { systemRandom as random } from 'leastwise/raftlog/node'
+import { anyOf, clearWrapper, combineShares, splitUnlockKey, unlockKeyWrapper } from 'leastwise/raftlog'
+import { openLog, passphraseWrapper, systemRandom as random } from 'leastwise/raftlog/node'
 import { place } from './place.mjs'
 
 const unlockKey = random.bytes(32)
 const shares = splitUnlockKey(unlockKey, { k: 2, n: 3, random })
-const wrapper = anyOf([
-  passphraseWrapper(process.env.PASSPHRASE),
-  unlockKeyWrapper(unlockKey, random),
-])
+const wrapper = anyOf([passphraseWrapper(process.env.PASSPHRASE), unlockKeyWrapper(unlockKey, random)])
 
 const log = await openLog({ ...place, wrapper: clearWrapper })
 async function takeSnapshot(index) {

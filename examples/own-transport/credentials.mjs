@@ -1,7 +1,5 @@
-import { createCsr, issueCertificate } from 'leastwise/identity'
-import { openAuthority, selfSignedRoot } from 'leastwise/identity'
-import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
-import { systemPorts as ports } from 'leastwise/identity/node'
+import { createCsr, issueCertificate, openAuthority, selfSignedRoot } from 'leastwise/identity'
+import { createNodeKey, exportPrivateKey, systemPorts as ports } from 'leastwise/identity/node'
 import { createId } from 'leastwise/tokens'
 
 const signer = createNodeKey()

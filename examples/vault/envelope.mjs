@@ -1,7 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { openEnvelope } from 'leastwise/raftlog'
-import { fileKeyStore, nodeCipherSuite } from 'leastwise/raftlog/node'
-import { systemRandom } from 'leastwise/raftlog/node'
+import { fileKeyStore, nodeCipherSuite, systemRandom } from 'leastwise/raftlog/node'
 import { vaultWrapper } from './vault.mjs'
 
 const isNew = !existsSync('record')

@@ -9,8 +9,8 @@ import { tempDir } from '../support/temp-dir.ts'
 
 /** The further guides of a block, by its first page. */
 const FURTHER_PAGES: Readonly<Record<string, readonly string[]>> = {
-  ca: ['nodes', 'sign-requests', 'root-rotation', 'host-certificates', 'crl', '../guides/own-transport'],
-  identity: ['serve-https', 'grpc-and-fetch', 'host-certificates', '../guides/own-transport'],
+  ca: ['nodes', 'sign-requests', 'root-rotation', 'host-certificates', 'crl', '../guides/pure-calls'],
+  identity: ['serve-https', 'grpc-and-fetch', 'host-certificates', '../guides/pure-calls'],
 }
 
 const readGuide = (page: string): string =>
@@ -26,13 +26,12 @@ it('each member of a block appears on its pages of the manual', async () => {
   await using journal = await openJournal({ ...shared, initial: 0, evolve: (sum: number) => sum + 1 })
   await using raft = await openRaftStorage({ directory: tempDir(), unlockKey })
 
-  const missing = Object.entries({ ca, 'join-tokens': tokens, secrets, identity, journal, raft }).flatMap(
-    ([page, block]) => {
-      const text = [page, ...(FURTHER_PAGES[page] ?? [])].map(readGuide).join('\n')
-      const members = Object.keys(block)
-      expect(members).toContain('close')
-      return members.filter((name) => !new RegExp(`[\`.]${name}\\b`).test(text)).map((name) => `${page}: ${name}`)
-    },
-  )
+  const blocks = { ca, 'join-tokens': tokens, secrets, identity, '../guides/journals': journal, '../guides/raft': raft }
+  const missing = Object.entries(blocks).flatMap(([page, block]) => {
+    const text = [page, ...(FURTHER_PAGES[page] ?? [])].map(readGuide).join('\n')
+    const members = Object.keys(block)
+    expect(members).toContain('close')
+    return members.filter((name) => !new RegExp(`[\`.]${name}\\b`).test(text)).map((name) => `${page}: ${name}`)
+  })
   expect(missing).toEqual([])
 })

@@ -15,8 +15,7 @@ const LARGE = 17 * 1024 * 1024
 it('journal-back.mjs copies a state that fits no entry, and a second run keeps later changes', async () => {
   const [store, unlockKey, directory] = [memoryStore(), generateUnlockKey(), tempDir()]
   const notes = { unlockKey, initial: {} as Notes, evolve: (state: Notes, change: Notes) => ({ ...state, ...change }) }
-  const page = readFileSync(join(ROOT, 'docs/reference/moves.md'), 'utf8')
-  const [, script = ''] = /```js journal-back\.mjs\n([^`]+)/.exec(page)!
+  const script = readFileSync(join(ROOT, 'examples/move/journal-back.mjs'), 'utf8')
   const body = script.replaceAll(/^import .*/gm, '').replace("'data/single/journal'", 'directory')
   const contextExtensions = [{ openJournal, notes, store, unlockKey, directory }]
   const copyBack = compileFunction(`return (async () => {${body}})()`, [], { contextExtensions }) as () => Promise<void>

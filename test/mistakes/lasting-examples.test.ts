@@ -6,7 +6,6 @@ import { ROOT } from '../architecture/repository.ts'
 
 const PAGES = [
   'README.md',
-  'docs/reference/journals.md',
   ...['identity', 'raftlog', 'secrets', 'tokens'].map((name) => `packages/${name}/README.md`),
   ...['docs/blocks', 'docs/guides'].flatMap((folder) =>
     readdirSync(join(ROOT, folder)).map((name) => `${folder}/${name}`),

@@ -28,7 +28,7 @@ export function ownPages(root, name) {
     .filter((file) => new RegExp(`^${name}(-node|-web|-x509)?(-parts)?\\.md$`).test(file))
     .map((file) => `docs/api/${file}`)
   const manualLinksOf = (page) => linksOf(page).filter((target) => /^docs\/.+\.md$/.test(target))
-  const isOfBlock = (page) => page.startsWith('docs/blocks/') && page !== INSTALL
+  const isOfBlock = (page) => /^docs\/(blocks|guides)\//.test(page) && page !== INSTALL
   const topics = manualLinksOf(readme)
   const blocks = new Set(topics.filter(isOfBlock))
   const needed = [...blocks].flatMap(manualLinksOf)

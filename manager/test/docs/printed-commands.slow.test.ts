@@ -137,7 +137,7 @@ it('the copy of a journal has its events, also after the repair of lost modes', 
     return journal.state
   }
   await addOne('journal')
-  await sh(`${printedIn('blocks/journal.md', 'cp ')} journal DIRECTORY`)
+  await sh(`${printedIn('guides/journals.md', 'cp ')} journal DIRECTORY`)
   expect(await addOne('DIRECTORY')).toBe(2)
   await sh('chmod -R a+rwX DIRECTORY')
   await expect(addOne('DIRECTORY')).rejects.toThrow()

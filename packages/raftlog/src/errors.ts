@@ -30,7 +30,7 @@ export const RAFT_LOG_ERROR_CODES = [
   // A part of the log fails authentication: it was changed, moved, repeated, or copied from another log. Remedy:
   // Restore a backup, and find out who can write to this disk.
   // Give an envelope the name with which the record was encrypted.
-  // For a journal in a store, [go back to the last whole state](../operations/damaged-state.md).
+  // For a journal in a store, [go back to the last whole state](../operations/outages.md#repair-a-damaged-state).
   'RECORD_NOT_AUTHENTIC',
   // A file of the log is truncated, in a way that a crash cannot cause. Remedy: Restore a backup, and find out who can
   // write to this disk.
@@ -150,7 +150,7 @@ export const RAFT_LOG_ERROR_CODES = [
   'STATE_TOO_NEW',
   // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or [an older
   // release](../operations/upgrades.md) stored an event that it cannot apply. Remedy: Correct
-  // the function, or [give `recover`](../reference/own-state.md#repair-a-state).
+  // the function, or [give `recover`](../guides/journals.md#change-the-shape-of-the-state).
   'STATE_UNREADABLE',
   // The text is not one unlock key. Remedy: Copy the whole key as it was printed. Spaces, quotes and line ends around
   // it do no harm.
@@ -165,7 +165,7 @@ export const RAFT_LOG_ERROR_CODES = [
   // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
   // answered. Or a driver or a column has changed a record. Remedy: If you have restored the database, open the block
   // or the journal again. Then repeat the lost changes, above all evictions and revocations. Otherwise check that you
-  // reach the primary, and [test the store](../operations/damaged-state.md) before you restart.
+  // reach the primary, and [test the store](../operations/outages.md#repair-a-damaged-state) before you restart.
   'STORE_ROLLED_BACK',
 ] as const
 

@@ -1,4 +1,4 @@
-// Why a mistake may still be accepted. `docs/reference/mistakes.md` tells users about each of these.
+// Why a mistake may still be accepted. `docs/reference/threat-model.md` tells users about each of these.
 
 export const REASONS = {
   optional: 'The field is optional, and its absence has a documented meaning.',

@@ -166,7 +166,7 @@ describePeer('the production example of the blocks', PEERS, () => {
 
   it('has recipes that derive a key, and admit a JWT once', SLOW, async () => {
     const { write, run } = await openProject()
-    const recipes = blocks(readPage('blocks/temporary-nodes.md') + readPage('blocks/unlock-key.md'))
+    const recipes = blocks(readPage('blocks/temporary-nodes.md') + readPage('guides/unlock-key.md'))
     for (const { flags, text } of recipes)
       if (flags[0] === 'accept-jwts.mjs' || flags[0] === 'unlock-key.mjs') write(flags[0], text)
     write('recipes.mjs', readFileSync(join(import.meta.dirname, '../support/production-recipes.mjs'), 'utf8'))

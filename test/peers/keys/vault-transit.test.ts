@@ -12,14 +12,14 @@ describePeer('with the transit engine of Vault', needs('root', 'unshare', 'ip', 
   const run = async (command: string): Promise<string> => await runCommand(shell, { line: 0, command, shown: '' })
   beforeAll(async () => {
     shell = await openPageMachine()
-    await runPage(shell, readPage('blocks/kms.md'))
+    await runPage(shell, readPage('../examples/vault/README.md'))
     await run('cp "$REPOSITORY/test/peers/support/vault-transit.mjs" cases.mjs')
   }, BUILD_LIMIT_MS)
   afterAll(async () => {
     await shell[Symbol.asyncDispose]()
   })
 
-  it('the programs of the manual start again under its policy, after Vault has rotated both keys', async () => {
+  it('the programs of the example start again under its policy, after Vault has rotated both keys', async () => {
     await run('vault policy write shop shop.hcl')
     for (const key of ['shop-kek', 'shop-root']) await run(`vault write -f transit/keys/${key}/rotate`)
     expect(await run(`${tokenFor('shop')} node envelope.mjs`)).toContain('a private entry')

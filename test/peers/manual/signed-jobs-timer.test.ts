@@ -9,7 +9,7 @@ import { readPage } from '../support/user-project.ts'
 const URL = 'https://app.example:8443'
 
 const blockWith = (part: string): string =>
-  blocks(readPage('operations/signed-jobs.md')).find(({ text }) => text.includes(part))!.text
+  blocks(readPage('../examples/signed-jobs/runbooks.md')).find(({ text }) => text.includes(part))!.text
 
 /** The laptop's user and the timer's user are both root, whose home is `/srv`. The laptop works in `/srv/shop`. */
 const startTimerMachine = (): string => `

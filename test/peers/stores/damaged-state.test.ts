@@ -14,7 +14,7 @@ import { startMariadb } from '../support/mariadb.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { startPostgres } from '../support/postgres.ts'
 
-const PAGE = blocks(readFileSync(new URL('../../../docs/operations/damaged-state.md', import.meta.url), 'utf8'))
+const PAGE = blocks(readFileSync(new URL('../../../docs/operations/outages.md', import.meta.url), 'utf8'))
 const printed = (part: string, name = 'ca'): string =>
   PAGE.find(({ text }) => text.includes(part))!.text.replaceAll("'ca'", `'${name}'`)
 const unlockKey = generateUnlockKey()
@@ -47,7 +47,7 @@ describePeer('in PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     }
     await evict(store, kept.nodeId)
     await Promise.allSettled([evict({ ...store, append }, lost.nodeId)])
-    await expect(openCa({ store, unlockKey })).rejects.toThrow('damaged-state.md')
+    await expect(openCa({ store, unlockKey })).rejects.toThrow('outages.md')
 
     await pool.query(printed('BEGIN').replaceAll('11', await findLastWholeRecord(store, 'ca', openCa)))
     await using ca = await openCa({ store, unlockKey })

@@ -1,4 +1,4 @@
-// A Cloudflare Worker that follows docs/blocks/browsers.md. It keeps its CA in a Durable Object.
+// A Cloudflare Worker that follows docs/guides/pure-calls.md. It keeps its CA in a Durable Object.
 import { issueCertificate, openAuthority, parseCertificate, selfSignedRoot } from '@leastwise/identity'
 import { webClock, webDigest, webRandom, webVerifier } from '@leastwise/identity/web'
 import { openEnvelope } from '@leastwise/raftlog'

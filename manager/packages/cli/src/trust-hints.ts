@@ -25,7 +25,7 @@ const PHRASES = [
   ['sign it with the field sealed', 'sign it with --sealed'],
   ['an older root or reader key', 'an older --trust-root or reader key'],
   [
-    'docs/operations/signed-jobs.md#restore-an-older-trust',
+    'examples/signed-jobs/runbooks.md#restore-an-older-trust',
     'docs/manager/operations/sealing-keys.md#restore-an-older-trust-directory',
   ],
   ['give that digest in hex', 'give what node pin prints'],

@@ -248,7 +248,7 @@ export const CLUSTER_ERROR_CODES = [
   'STATE_TOO_NEW',
   // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or [an older
   // release](../operations/upgrades.md) stored an event that it cannot apply. Remedy: Correct
-  // the function, or [give `recover`](../reference/own-state.md#repair-a-state).
+  // the function, or [give `recover`](../guides/journals.md#change-the-shape-of-the-state).
   'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.
   'TASK_INVALID',

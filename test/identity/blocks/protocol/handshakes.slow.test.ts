@@ -58,9 +58,7 @@ describe('a worker whose server has another CA', () => {
     onClient.mockImplementation((client) => passOn(client, other.url))
     const renewing = worker.renewNow()
     await expect(renewing).rejects.toThrowCode('PEER_UNTRUSTED')
-    await expect(renewing).rejects.toThrow(
-      /^(?!.*remove).*lost its data.*root rotation; see docs\/blocks\/troubleshooting/,
-    )
+    await expect(renewing).rejects.toThrow(/^(?!.*remove).*lost its data.*root rotation; see docs\/operations\/outages/)
   })
 })
 

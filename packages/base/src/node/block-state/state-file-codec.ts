@@ -119,7 +119,7 @@ export function damaged(block: Block): Error {
   const message =
     block.store === null
       ? `the file ${problem}; restore it from a backup`
-      : `${problem}, perhaps by a driver that changes bytes or a column that cuts long records; run checkStore, and then follow docs/operations/damaged-state.md or restore it from a backup`
+      : `${problem}, perhaps by a driver that changes bytes or a column that cuts long records; run checkStore, and then follow docs/operations/outages.md#repair-a-damaged-state or restore it from a backup`
   return new block.Refusal('STATE_FILE_DAMAGED', message)
 }
 

@@ -23,7 +23,8 @@ interface Failure {
   readonly isFinal: boolean
 }
 
-const ADVICE = 'so the older ones stay; run checkStore, and read docs/operations/damaged-state.md before a restart'
+const ADVICE =
+  'so the older ones stay; run checkStore, and read docs/operations/outages.md#repair-a-damaged-state before a restart'
 
 /**
  * Returns the store of one block, journal or manager, whose `trim` deletes nothing if a later record is damaged. Once
