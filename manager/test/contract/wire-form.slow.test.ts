@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { openManager } from '../../packages/cluster/src/index.ts'
 import { callManager, listFromManager, type OperatorCall } from '../../packages/cluster/src/operator/index.ts'
@@ -14,29 +14,17 @@ async function open() {
 const value = new TextEncoder().encode('value')
 
 describe('callManager', () => {
-  it('takes the names of the method, and leaves out other unknown fields with a warning', async () => {
-    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  it('refuses the names of the method, and other unknown fields', async () => {
     const { manager, call } = await open()
-    const settings = { ...manager.settings.get(), taskHistory: 77, nodeCertificateLifetimeMs: 86_400_000 }
-    expect(await call({ path: 'cluster/update', body: settings })).toMatchObject({
-      ...settings,
-      overlong: expect.any(Number) as number,
-    })
-    const token = { role: 'worker', lifetimeMs: 60_000, uses: 1, comment: 'for the build' }
-    expect(await call({ path: 'token/create', body: token })).toMatchObject({
-      maxUses: 1,
-      expiresAt: expect.any(Number) as number,
-    })
-    await call({ path: 'secret/create', body: value, query: { name: 'db', owner: 'ann' } })
-    expect(
-      await call({ path: 'secret/inspect', body: { secret: 'db', versions: 0 }, query: { t: '1' } }),
-    ).toMatchObject({ name: 'db' })
-    expect(warn.mock.calls.map(([message]) => /: (.*)\.$/.exec(String(message))?.[1])).toEqual([
-      'overlong',
-      'comment',
-      'owner',
-      't',
-    ])
+    const refused: readonly OperatorCall[] = [
+      { path: 'cluster/update', body: { taskHistory: 77, overlong: 0 } },
+      { path: 'token/create', body: { role: 'worker', lifetimeMs: 60_000, uses: 1 } },
+      { path: 'token/create', body: { role: 'worker', ttlMs: 60_000, maxUses: 1, comment: 'for the build' } },
+      { path: 'secret/create', body: value, query: { name: 'db', owner: 'ann' } },
+    ]
+    for (const request of refused) await expect(call(request)).rejects.toThrowCode('USAGE')
+    expect([manager.tokens.list(), manager.secrets.list()]).toEqual([[], []])
+    expect(manager.settings.get().taskHistory).not.toBe(77)
   })
 
   it('refuses a request with a misspelled or misplaced field, and creates nothing', async () => {
@@ -86,12 +74,10 @@ describe('callManager', () => {
   })
 })
 
-it('a list method ignores the argument that it gets as a callback, but refuses a misspelled filter', async () => {
-  using _warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+it('a list method refuses the argument that it gets as a callback, and a misspelled filter', async () => {
   const { manager } = await open()
-  await manager.secrets.create({ name: 'first', value })
-  expect(await manager.secrets.create({ name: 'second', value }).then(manager.secrets.list)).toHaveLength(2)
-  expect(await manager.tokens.create({ role: 'worker' }).then(manager.tokens.list)).toHaveLength(1)
-  expect(await Promise.resolve('SIGUSR2' as never).then(manager.nodes.list)).toHaveLength(1)
+  await expect(manager.secrets.create({ name: 'first', value }).then(manager.secrets.list)).rejects.toThrow(TypeError)
+  await expect(manager.tokens.create({ role: 'worker' }).then(manager.tokens.list)).rejects.toThrow(TypeError)
+  expect(() => manager.nodes.list('SIGUSR2' as never)).toThrow(TypeError)
   expect(() => manager.tasks.list({ servce: 'web' } as never)).toThrow('has no option "servce"')
 })

@@ -181,7 +181,6 @@ export {
   readPublication,
   storePublication,
 } from './operations/publication.ts'
-export { OPERATIONS_OF_RELEASE_0_2 } from './operations/release-0-2.ts'
 export {
   abortRootRotation,
   awaitRootRotation,

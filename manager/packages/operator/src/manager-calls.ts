@@ -44,9 +44,8 @@ import { createSecretRotateMethod } from './rotate-method.ts'
  * synchronously, with the state that the manager has read from the state log so far. For a client of a remote manager,
  * the same method returns a promise of the newest state.
  *
- * Methods and commands refuse a field that the operation does not have. A list method can be a callback, as in
- * `.then(manager.secrets.list)`. It ignores an argument that is no filter, with the warning `LEASTWISE_IGNORED`. It
- * refuses a filter with a misspelled name.
+ * Methods and commands refuse a field that the operation does not have. A list method refuses an argument that
+ * is no filter.
  */
 export interface ManagerMethods<Where extends Place = 'here'> extends AuditMethods, HealthMethods<Where>, KeyMethods {
   readonly secrets: SecretMethods<Where>

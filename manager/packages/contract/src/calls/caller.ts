@@ -1,11 +1,4 @@
-import {
-  checkArgument,
-  type ExpectedType,
-  hasExpectedType,
-  refuseUndefinedOptions,
-  validateOptions,
-} from '../system/options.ts'
-import { warnOnce } from '../system/warn-once.ts'
+import { checkArgument, type ExpectedType, refuseUndefinedOptions, validateOptions } from '../system/options.ts'
 import { type FieldKindRules, RULES_BY_FIELD_KIND } from './field-kinds.ts'
 import {
   type AnyOperation,
@@ -112,23 +105,7 @@ export function validateMethodInput<Input>(
 }
 
 /**
- * Whether a value was not meant as a filter. A list method that is used as a callback gets such a value, for example
- * the answer of another call in `.then(secrets.list)`. A filter with a misspelled name is not such a value.
- */
-function isCallbackArgument(value: unknown, filterNames: readonly string[]): boolean {
-  if (!hasExpectedType(value, 'an object')) return true
-  const entries = Object.entries(value as object)
-  const others = entries.filter(([name]) => !filterNames.includes(name))
-  return (
-    others.length > 0 &&
-    (entries.some(([name]) => name === 'id' || name === 'event') ||
-      (entries.length > 1 &&
-        others.some(([, one]) => one !== undefined && !hasExpectedType(one, 'a string or a list of strings'))))
-  )
-}
-
-/**
- * Validates the filter of a list, and converts it to a request. An argument that is no filter is ignored with a warning.
+ * Validates the filter of a list, and converts it to a request.
  *
  * @throws TypeError for an invalid filter. A filter value that is undefined or empty is invalid too, because it would
  * select everything.
@@ -138,10 +115,6 @@ export function validateListFilter<Filter>(
   filter: object,
 ): Required<Pick<ListInput, 'filters'>> {
   const method = methodNameOf(operation)
-  if (isCallbackArgument(filter, operation.filters)) {
-    warnOnce('LEASTWISE_IGNORED', `${method} ignores an argument that is not a filter, and lists everything.`)
-    return { filters: [] }
-  }
   const wanted = Object.fromEntries(
     operation.filters.map((name) => [name, 'one or more strings that are not empty?' as const]),
   )

@@ -2,7 +2,7 @@ import type { RemovalAnswer } from '../answers/common.ts'
 import type { OperatorAnswer, OperatorIdentityAnswer, OperatorRemoval, OperatorRights } from '../answers/operators.ts'
 import type { OperationCaller, Place, Reading } from '../calls/caller.ts'
 import { type CallOperation, defineListOperation, type ListOperation, type NoFields } from '../calls/operation.ts'
-import { hasExpectedType, refuseUndefinedOptions, validateOptions } from '../system/options.ts'
+import { refuseUndefinedOptions, validateOptions } from '../system/options.ts'
 import { warnOnce } from '../system/warn-once.ts'
 
 /** The request for an operator's identity. */
@@ -183,26 +183,10 @@ export interface OperatorMethods<Where extends Place = 'here'> {
   readonly revoke: (operator: string, options?: { readonly zone?: string }) => Promise<OperatorRemoval>
 }
 
-/** Matches `Zone`, `zones`, `zoneName`, `zoen` and `zon`. */
-const MISSPELT_ZONE = /^(?:zone.*|(?=.*z)[zones]{3,5})$/i
-
-/**
- * Release 0.6 ignored a second argument, so only what is meant as a zone is refused. A method that is used as a callback
- * gets an index, or a key and its collection, in place of the options. An undefined zone would cover all zones.
- */
-function readZoneOption(method: string, [options, ...others]: readonly unknown[]): { readonly zone?: string } {
-  if (options === undefined || options === null || typeof options === 'number') return {}
-  const fields = hasExpectedType(options, 'an object') ? Object.entries(options) : null
-  if (fields === null && others.length > 0) return {}
-  // Without its zone, `revoke` would evict the nodes of other zones for good.
-  if (method === 'operators.revoke' && typeof options === 'string' && /^[a-z0-9-]+$/.test(options))
-    throw new TypeError(`${method} takes a zone only as { zone }`)
-  const meant = Object.fromEntries(fields?.filter(([name]) => MISSPELT_ZONE.test(name)) ?? [])
-  const { zone } = validateOptions(method, meant as { readonly zone?: string }, { zone: 'a string?' })
-  refuseUndefinedOptions(method, meant)
-  if (Object.keys(meant).length !== fields?.length)
-    warnOnce('LEASTWISE_IGNORED', `${method} takes only { zone } after the name, and ignores anything else.`)
-  return zone === undefined ? {} : { zone }
+/** Refuses an undefined zone, because the call would then cover all zones. */
+function checkZoneOption(method: string, options: { readonly zone?: string } = {}): { readonly zone?: string } {
+  refuseUndefinedOptions(method, validateOptions(method, options, { zone: 'a string?' }))
+  return options
 }
 
 export const createOperatorIdentityMethods = <Where extends Place>({
@@ -215,16 +199,16 @@ export const createOperatorIdentityMethods = <Where extends Place>({
     return { ...issued, pem: formatIssuedIdentity(issued) }
   },
   list: (...filter) => list(listOperators, ...filter),
-  remove: async (operator, ...options) => {
+  remove: async (operator, options) => {
     const left = describeOperatorRemoval(
-      await call(removeOperator, { operator }, readZoneOption('operators.remove', options)),
+      await call(removeOperator, { operator }, checkZoneOption('operators.remove', options)),
     )
     if (left !== null) warnOnce('LEASTWISE_OPERATOR_CREDENTIALS', left)
   },
-  revoke: async (operator, ...options) =>
+  revoke: async (operator, options) =>
     (await call(
       removeOperator,
       { operator, revoke: true },
-      readZoneOption('operators.revoke', options),
+      checkZoneOption('operators.revoke', options),
     )) as OperatorRemoval,
 })

@@ -79,7 +79,7 @@ describe('a leaver', { timeout: 60_000 }, () => {
     const { stderr } = await operate(['operator', 'rm', 'erin', '--zone', 'birch', '--data', data])
     expect(stderr).toContain(`operator rm erin --zone birch --revoke:\n  token ${birch.id}\n`)
     await tokenOf('amber')
-    const [all] = await Promise.all(['erin'].map(manager.operators.revoke as (name: string) => Promise<object>))
+    const all = await manager.operators.revoke('erin')
     expect(all).toMatchObject({ zones: ['amber', 'birch'], credentials: { length: 3 } })
 
     await tokenOf('amber')
@@ -87,20 +87,16 @@ describe('a leaver', { timeout: 60_000 }, () => {
     await expect(revoke('erin', 'amber')).rejects.toThrow(TypeError)
     for (const name of ['Zone', 'zones', 'zoen', 'zon', 'zoneName'])
       await expect(revoke('erin', { [name]: 'amber' })).rejects.toThrow(`has no option "${name}"`)
-    // The method `forEach` of a set or a map gives these arguments.
-    expect(await revoke('erin', 'erin', new Set(['erin']))).toMatchObject({ credentials: { length: 1 } })
+    expect(await revoke('erin')).toMatchObject({ credentials: { length: 1 } })
   })
 
-  it('is removed with a warning if the call has an argument that is no zone', async () => {
+  it('is not removed if the call has an argument that is no zone', async () => {
     const { manager, issue } = await openOperatorRig()
-    const warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
-    onTestFinished(() => warning.mockRestore())
-    for (const [name, more] of Object.entries({ erin: { reason: 'left' }, frank: 'left' })) {
-      await issue(name)
-      await manager.operators.remove(name, more as never)
-    }
-    expect(manager.operators.list()).toMatchObject([{ state: 'removed' }, { state: 'removed' }])
-    expect(warning).toHaveBeenCalledWith(expect.stringContaining('only { zone }'), { code: 'LEASTWISE_IGNORED' })
+    await issue('erin')
+    const before = manager.operators.list()
+    for (const more of [{ reason: 'left' }, 'left', 0, null])
+      await expect(manager.operators.remove('erin', more as never)).rejects.toThrow(TypeError)
+    expect(manager.operators.list()).toEqual(before)
   })
 
   it('is named with the keys that it has brought, until they are replaced', async () => {
