@@ -31,9 +31,7 @@ With \`--filter\`, a command lists only what matches one value of each name. The
 
 A new token or unlock key is alone on standard output, so \`TOKEN=$(leastwise token create worker)\` works. The advice on it goes to standard error.
 
-The exit code is 0 for what was done, 1 for what was refused or has failed, and 2 for a wrong command line. [Errors](errors.md) have codes.
-
-The package also installs \`leastwise-orchestrator\`, the name of the first release, for scripts that use it. It has the same commands, and works on the same data. Its tokens have no limits by default, and [its output differs](../operations/mixed-releases.md#the-command-of-the-first-release).`
+The exit code is 0 for what was done, 1 for what was refused or has failed, and 2 for a wrong command line. [Errors](errors.md) have codes.`
 
 const told = spawnSync(process.execPath, [join(root, 'manager/packages/cluster/src/leastwise.js'), 'help', '--json'], {
   encoding: 'utf8',

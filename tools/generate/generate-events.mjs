@@ -24,7 +24,7 @@ for await (const event of manager.events()) {
 - \`onEvent\` of \`openManager\`, \`openAgent\` and \`openNode\` hears the same events, also while they open.
 - The diagnostics channels \`leastwise:manager\` and \`leastwise:node\` carry them, too.
 - [\`leastwise events\`](command-line.md#events) prints those of a manager.
-- \`leastwise manager\` and \`worker\` print them, with \`--json\` as one object a line. They alone print \`stopped\` at their end, and at its first start \`leastwise-orchestrator manager\` prints \`join-token\` with a token for each role.
+- \`leastwise manager\` and \`worker\` print them, with \`--json\` as one object a line. They alone print \`stopped\` at their end.
 
 Instants are milliseconds since 1970. A fact with \`?\` may be missing.
 `

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { PATIENCE_MS } from './wait-until.ts'
 
-const COMMAND = fileURLToPath(new URL('../../../packages/cluster/src/bin.js', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../../packages/cluster/src/leastwise.js', import.meta.url))
 
 /** One line that a manager or a worker announced. */
 export interface Announced {
@@ -29,7 +29,7 @@ export class ProcessFailed extends Error {
   override readonly name = 'ProcessFailed'
 }
 
-/** Starts `leastwise-orchestrator ARGS --json`, or another script, as a process of its own. */
+/** Starts `leastwise ARGS --json`, or another script, as a process of its own. */
 export function start(args: readonly string[], env: Readonly<Record<string, string>> = {}, script = COMMAND): Running {
   const child: ChildProcess = spawn(process.execPath, [script, ...args, '--json'], {
     stdio: ['ignore', 'pipe', 'pipe'],

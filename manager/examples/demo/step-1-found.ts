@@ -13,7 +13,8 @@ export async function found(scene: Scene): Promise<void> {
   scene.clusterId = String(ready['clusterId'])
   scene.managerId = String(ready['nodeId'])
   for (const role of ['worker', 'manager'] as const) {
-    const token = String((await manager.wait('join-token', (line) => line['role'] === role))['token'])
+    const create = ['token', 'create', role, '--uses', '20']
+    const { token } = await cluster.operator<{ readonly token: string }>(create)
     scene[role === 'worker' ? 'workerToken' : 'managerToken'] = token
     scene.needles.push({ name: `the ${role} token's secret`, bytes: Buffer.from(token.slice(-25)) })
     const parsed = parseJoinToken(token)

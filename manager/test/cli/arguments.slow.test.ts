@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
-import { type Outcome, operateFormer, refusalCode } from '../cluster/support/operator-command.ts'
+import { type Outcome, operate, refusalCode } from '../cluster/support/operator-command.ts'
 
 const MARK = 'MARKED-VALUE-OF-THE-OPERATOR'
 let stdout = ''
@@ -17,7 +17,7 @@ afterEach(() => {
 
 /** Runs a command; what it printed is in `stdout` and `stderr` until the next one. */
 async function ask(...args: readonly string[]): Promise<Outcome> {
-  const outcome = await operateFormer(args)
+  const outcome = await operate(args)
   stdout = outcome.stdout
   stderr = outcome.stderr
   return outcome
@@ -71,7 +71,7 @@ describe('the command line', () => {
   it.each([...COMMANDS, ...READERS])('refuses an extra argument for "%s"', async (name, words) => {
     const outcome = await ask(...name.split(' '), ...words, MARK, '--data', tempDir(), '--json')
     expect(refusalCode(outcome)).toBe('USAGE')
-    expect(outcome.stderr).toContain(`usage: leastwise-orchestrator ${name}`)
+    expect(outcome.stderr).toContain(`usage: leastwise ${name}`)
     expect(outcome.stdout + outcome.stderr).not.toContain(MARK)
   })
 
@@ -107,18 +107,13 @@ describe('the command line', () => {
     expect(refusalCode(await ask('status', '--json', '--data', `/tmp/${'x'.repeat(120)}`))).toBe('SOCKET_PATH_TOO_LONG')
   })
 
-  it.each([
-    [[]],
-    [['bogus']],
-    [['secret']],
-    [['secret', 'bogus']],
-    [['--json', 'status']],
-    [['Status']],
-    [['token', 'create ']],
-  ])('refuses the unknown command %j', async (words) => {
-    expect((await ask(...words)).code).toBe(2)
-    expect(stderr).toContain('USAGE: no such command; see leastwise-orchestrator help')
-  })
+  it.each([[['bogus']], [['secret']], [['secret', 'bogus']], [['Status']], [['token', 'create ']]])(
+    'refuses the unknown command %j',
+    async (words) => {
+      expect((await ask(...words)).code).toBe(2)
+      expect(stderr).toContain('leastwise: USAGE: ')
+    },
+  )
 })
 
 describe('an unknown or incomplete option', () => {
@@ -142,7 +137,7 @@ describe('an unknown or incomplete option', () => {
         const end = words.indexOf('--')
         const full = end < 0 ? [...words, ...wrong] : [...words.slice(0, end), ...wrong, ...words.slice(end)]
         expect((await ask(...full)).code, wrong[0]).toBe(2)
-        expect(stderr).toContain('leastwise-orchestrator: USAGE: ')
+        expect(stderr).toContain('leastwise: USAGE: ')
         expect(stdout + stderr, wrong[0]).not.toContain(MARK)
       }
       expect(existsSync('x')).toBe(false)
@@ -245,7 +240,7 @@ describe('the manager and worker subcommands', () => {
     const directory = join(tempDir(), 'data')
     const outcome = await ask(name, ...words.map((word) => (word === 'DIR' ? directory : word)), '--json')
     expect(refusalCode(outcome)).toBe('USAGE')
-    expect(outcome.stderr).toContain(`usage: leastwise-orchestrator ${name}`)
+    expect(outcome.stderr).toContain(`usage: leastwise ${name}`)
     expect(outcome.stdout + outcome.stderr).not.toContain(MARK)
     expect(existsSync(directory)).toBe(false)
   })
@@ -266,7 +261,7 @@ describe('CLI output', () => {
   it('without --json, an error is printed only to stderr', async () => {
     expect((await ask('status', '--data', tempDir())).code).toBe(1)
     expect(stdout).toBe('')
-    expect(stderr).toMatch(/^leastwise-orchestrator: MANAGER_NOT_RUNNING: no manager runs in .*\n$/)
+    expect(stderr).toMatch(/^leastwise: MANAGER_NOT_RUNNING: no manager runs in .*\n$/)
   })
 
   it('a --json argument after -- belongs to the task, and does not switch the CLI to JSON output', async () => {
@@ -277,13 +272,13 @@ describe('CLI output', () => {
   it('--help prints the usage of the subcommand, unless --help comes after --', async () => {
     for (const flag of ['--help', '-h']) {
       expect((await ask('token', 'create', flag)).code).toBe(0)
-      expect(stdout).toMatch(/^usage: leastwise-orchestrator token create worker\|manager .*\n\ncreate a join token/)
+      expect(stdout).toMatch(/^usage: leastwise token create worker\|manager .*\n\ncreate a join token/)
     }
     expect((await ask('task', 'run', '--data', tempDir(), '--node', 'abcd', '--', 'tool', '--help')).code).toBe(1)
   })
 
   it.each(['help', '--help', '-h'])('%s prints the list of all subcommands', async (word) => {
-    expect((await ask(word)).code).toBe(0)
+    expect((await ask(word, '--all')).code).toBe(0)
     for (const [name] of [...COMMANDS, ...READERS, ['task run', []] as const]) expect(stdout).toContain(`\n  ${name}`)
     for (const line of stdout.split('\n')) expect(line.length).toBeLessThan(130)
   })

@@ -13,7 +13,7 @@ it('warns a terminal of a line break behind a value of one line, and stores the 
   const warningOf = async (verb: string, value: string, isTTY = true): Promise<string> => {
     const stderr = Object.assign(new PassThrough(), { isTTY })
     const streams = { stdin: Readable.from([Buffer.from(value)]), stdout: new PassThrough().resume(), stderr }
-    expect(await runCommandLine('leastwise', ['secret', verb, 'db', '--data', directory], streams)).toBe(0)
+    expect(await runCommandLine(['secret', verb, 'db', '--data', directory], streams)).toBe(0)
     expect(manager.secrets.list()).toMatchObject([{ sizeBytes: value.length }])
     return String(stderr.read() ?? '')
   }

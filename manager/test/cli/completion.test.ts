@@ -1,12 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { listOperatorCommands } from '../../packages/cli/src/commands/commands.ts'
+import { OPERATOR_COMMANDS } from '../../packages/cli/src/commands/commands.ts'
 import { completeLine } from '../../packages/cli/src/help/complete-line.ts'
 import { processCommandHelp } from '../../packages/cli/src/help/processes.ts'
-import { COMMAND_PROFILES } from '../../packages/cli/src/profile.ts'
 import { operate } from '../cluster/support/operator-command.ts'
 
 const complete = (line: string): readonly string[] => completeLine(`leastwise ${line}`).map(([word]) => word)
-const commands = listOperatorCommands(COMMAND_PROFILES.leastwise)
+const commands = OPERATOR_COMMANDS
 
 describe('the completion of a command line', () => {
   it('offers each word of each command', () => {

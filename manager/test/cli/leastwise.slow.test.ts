@@ -7,13 +7,12 @@ import { stripVTControlCharacters } from 'node:util'
 import { openManager } from '@leastwise/cluster'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
-import { listOperatorCommands } from '../../packages/cli/src/commands/commands.ts'
+import { OPERATOR_COMMANDS } from '../../packages/cli/src/commands/commands.ts'
 import { formatEventLine } from '../../packages/cli/src/output/event-lines.ts'
-import { COMMAND_PROFILES } from '../../packages/cli/src/profile.ts'
 import type { NewTokenAnswer } from '../../packages/contract/src/answers/tokens.ts'
 import { ClusterError } from '../../packages/contract/src/errors.ts'
 import { serveOperatorSocket } from '../../packages/manager/src/server/operator-server.ts'
-import { answerOf, type Outcome, operate, operateFormer } from '../cluster/support/operator-command.ts'
+import { answerOf, type Outcome, operate } from '../cluster/support/operator-command.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -47,10 +46,9 @@ describe('the help of leastwise', () => {
   it('lists every subcommand with --all, in lines of at most 100 characters', async () => {
     const text = await shown('help', '--all')
     const names = ['manager', 'worker', 'restore', 'operator request']
-    for (const name of [...names, ...listOperatorCommands(COMMAND_PROFILES.leastwise).map((command) => command.name)])
+    for (const name of [...names, ...OPERATOR_COMMANDS.map((command) => command.name)])
       expect(text).toMatch(new RegExp(`^  ${name}  `, 'm'))
     for (const line of text.split('\n')) expect(line.length).toBeLessThanOrEqual(100)
-    expect(text).not.toContain('leastwise-orchestrator')
   })
 
   it('help, --help and -h print a short description of one subcommand', async () => {
@@ -79,13 +77,6 @@ describe('the help of leastwise', () => {
       )
       expect([...explained].sort(), name).toEqual(Object.keys(options).sort())
     }
-  })
-
-  it('"leastwise-orchestrator help" prints the same text regardless of further arguments', async () => {
-    const former = answerOf(await operateFormer(['help']), (text) => text)
-    expect(former).toMatch(/^leastwise-orchestrator: a small orchestrator made of the Leastwise packages\n/)
-    for (const words of [['--json'], ['token', 'create']])
-      expect(answerOf(await operateFormer(['help', ...words]), (text) => text)).toBe(former)
   })
 
   it('refuses an unknown subcommand, and suggests the most similar one', async () => {
@@ -118,15 +109,12 @@ describe('the help of leastwise', () => {
   })
 
   it('the help of an operator subcommand describes either all options of that subcommand or none', async () => {
-    const [{ formatHelp }, { listOperatorCommands }] = await Promise.all([
+    const [{ formatHelp }, { OPERATOR_COMMANDS }] = await Promise.all([
       import('../../packages/cli/src/help/help-on.ts'),
       import('../../packages/cli/src/commands/commands.ts'),
     ])
-    const explained = listOperatorCommands(COMMAND_PROFILES.leastwise).flatMap(({ name, options }) => {
-      const shown = Array.from(
-        formatHelp(COMMAND_PROFILES.leastwise, name.split(' ')).matchAll(/^ {2}--([a-z-]+)/gm),
-        ([, option]) => option,
-      )
+    const explained = OPERATOR_COMMANDS.flatMap(({ name, options }) => {
+      const shown = Array.from(formatHelp(name.split(' ')).matchAll(/^ {2}--([a-z-]+)/gm), ([, option]) => option)
       if (shown.length > 0) expect([...new Set(shown)].sort(), name).toEqual(Object.keys(options).sort())
       return shown.length > 0 ? [name] : []
     })
@@ -148,14 +136,8 @@ describe('event output of the leastwise CLI', () => {
   const event = { at: 0, event: 'disconnected', nextRenewalAt: 1_803_490_791_563.868, retryInMs: 131_045.744, count: 2 }
 
   it('prints timestamps and durations in readable form, and other numbers unchanged', () => {
-    expect(formatEventLine(event, COMMAND_PROFILES.leastwise)).toBe(
+    expect(formatEventLine(event)).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=2027-02-24T17:39:52Z retryIn=2m 11s count=2',
-    )
-  })
-
-  it('the leastwise-orchestrator CLI prints times as raw numbers, unlike the leastwise CLI', () => {
-    expect(formatEventLine(event, COMMAND_PROFILES['leastwise-orchestrator'])).toBe(
-      '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=1803490791563.868 retryInMs=131045.744 count=2',
     )
   })
 })
@@ -223,8 +205,8 @@ describe('the leastwise CLI with a running manager', () => {
       expect(managers).toEqual([manager.address])
     }
     expect(await make('create', 'worker', '--uses', '7', '--ttl', '2d')).toMatchObject({ maxUses: 7 })
-    const former = await operateFormer(['token', 'create', 'worker', '--data', directory, '--json'])
-    expect(answerOf<NewTokenAnswer>(former)).toMatchObject({ maxUses: null, expiresAt: null })
+    const unlimited = await make('create', 'worker', '--uses', 'unlimited', '--ttl', 'unlimited')
+    expect(unlimited).toMatchObject({ maxUses: null, expiresAt: null })
     const { code, stdout, stderr: text } = await leastwise('token', 'create', 'worker', '--data', directory)
     expect([code, stdout]).toEqual([0, expect.stringMatching(/^SWMTKN-1-\S+\n$/)])
     expect(text).not.toContain('SWMTKN')
@@ -253,14 +235,9 @@ describe('the leastwise CLI with a running manager', () => {
       workers: [],
       rotation: null,
     })
-    // Scripts read this one.
-    const former = answerOf(await operateFormer(['status', '--data', directory]), (text) => text)
-    expect(former).toBe(`ready  cluster ${manager.clusterId}  node ${manager.id}  at ${manager.address}\n`)
-    const fields = answerOf<object>(await operateFormer(['status', '--data', directory, '--json']))
-    expect(Object.keys(fields)).toEqual(['state', 'clusterId', 'nodeId', 'address', 'pid'])
   })
 
-  it('for an empty list, the leastwise CLI prints a message and the leastwise-orchestrator CLI prints the column headings', async () => {
+  it('prints a message for an empty list', async () => {
     const directory = join(tempDir(), 'manager')
     await using _manager = await openManager({ directory, listen: '127.0.0.1:0' })
     for (const [what, words] of [
@@ -274,22 +251,17 @@ describe('the leastwise CLI with a running manager', () => {
       ['root status', 'leastwise root rotate'],
     ] as const) {
       expect(await shown(...what.split(' '), '--data', directory), what).toContain(words)
-      const former = await operateFormer([...what.split(' '), '--data', directory])
-      expect(
-        answerOf(former, (text) => text),
-        what,
-      ).toMatch(/^(?:[A-Z]{2,}.*\n$|phase)/)
     }
     expect(await shown('task', 'ls', '--filter', 'id=x', '--data', directory)).toBe('Nothing matches the filter.\n')
   })
 
-  it('"secret inspect" prints text with readable times in the leastwise CLI, and JSON in the leastwise-orchestrator CLI', async () => {
+  it('"secret inspect" prints text with readable times, and JSON with --json', async () => {
     const directory = join(tempDir(), 'manager')
     await using manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const { id } = await manager.secrets.create({ name: 'db', value: 'x', labels: { team: 'a' } })
     const inspect = ['secret', 'inspect', 'db', '--data', directory]
     expect(await shown(...inspect)).toMatch(/^LABELS +team=a\nCREATED +\d{4}-\d\d-\d\d \d\d:\d\d$/m)
-    expect(answerOf(await operateFormer(inspect))).toMatchObject({ id, labels: { team: 'a' } })
+    expect(answerOf(await leastwise(...inspect, '--json'))).toMatchObject({ id, labels: { team: 'a' } })
   })
 
   it('"autolock on" prints the unlock key if SIGINT arrives before the manager answers', async () => {
@@ -325,8 +297,6 @@ describe('the leastwise CLI with a running manager', () => {
     onTestFinished(() => {
       server.close()
     })
-    const former = await operateFormer(['token', 'ls', '--data', directory])
-    expect(former).toMatchObject({ code: 1, stderr: expect.stringContaining('STARTING') as string })
     expect(await shown('token', 'ls', '--data', directory, '--json')).toBe('[]\n')
     expect(asked).toBe(3)
   })

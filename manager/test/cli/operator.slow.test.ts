@@ -8,7 +8,7 @@ import type { SecretAnswer } from '../../packages/contract/src/answers/secrets.t
 import type { TaskAnswer } from '../../packages/contract/src/answers/tasks.ts'
 import type { TokenAnswer } from '../../packages/contract/src/answers/tokens.ts'
 import { type Manager, run, Sandbox, type WorkerProcess } from '../cluster/support/cluster-processes.ts'
-import { answerOf, type Outcome, operate, operateFormer, refusalCode } from '../cluster/support/operator-command.ts'
+import { answerOf, type Outcome, operate, refusalCode } from '../cluster/support/operator-command.ts'
 
 const MARK = 'marked-secret-value-of-the-operator'
 
@@ -301,15 +301,14 @@ describe('a second manager on the same directory', () => {
 
 describe('human-readable output', () => {
   it.each([
-    [['status'], /^ready {2}cluster \w{25} {2}node \w{25} {2}at 127\.0\.0\.1:\d+$/],
+    [['status'], /^Cluster \w{25} is ready\.$/m],
     [['ca', 'info'], /^cluster .*\n[\s\S]*token digest +[0-9a-f]{64}\n[\s\S]*BEGIN CERTIFICATE/],
     [['node', 'ls'], /^ID .*ROLE .*STATE/],
-    [['secret', 'ls'], /^ID .*NAME .*BYTES/],
-    [['task', 'ls'], /^ID .*NODE .*STATE/],
+    [['secret', 'ls'], /^ID .*NAME .*BYTES|^There are no secrets/],
+    [['task', 'ls'], /^ID .*NODE .*STATE|^There are no tasks/],
     [['token', 'ls'], /^ID .*ROLE .*STATE/],
-    [['token', 'create', 'worker', '--uses', '1'], /^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}\n\nid \w{25}, role worker/],
   ])('%j prints plain text', async (args, shape) => {
-    const { code, stdout, stderr } = await operateFormer([...args, '--data', manager.data])
+    const { code, stdout, stderr } = await operate([...args, '--data', manager.data])
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     expect(stdout.trimEnd()).toMatch(shape)
   })

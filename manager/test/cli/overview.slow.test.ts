@@ -9,7 +9,6 @@ import { overviewCommand } from '../../packages/cli/src/commands/overview-comman
 import type { OutputStyle } from '../../packages/cli/src/flags/command.ts'
 import { describeRootRotation } from '../../packages/cli/src/output/root-in-words.ts'
 import { createOutputStyle } from '../../packages/cli/src/output/style.ts'
-import { COMMAND_PROFILES } from '../../packages/cli/src/profile.ts'
 import type { RootAnswer } from '../../packages/contract/src/answers/ca.ts'
 import type { OverviewAnswer } from '../../packages/contract/src/answers/health.ts'
 import { ClusterError } from '../../packages/contract/src/errors.ts'
@@ -32,10 +31,7 @@ const DAY_MS = 86_400_000
 
 const page = (cluster: OverviewAnswer): readonly string[] => {
   const show = overviewCommand.show as (answer: object, style: OutputStyle) => string
-  return show(
-    { state: 'ready', clusterId: 'c1', cluster },
-    createOutputStyle(COMMAND_PROFILES.leastwise, new PassThrough()),
-  ).split('\n')
+  return show({ state: 'ready', clusterId: 'c1', cluster }, createOutputStyle(new PassThrough())).split('\n')
 }
 
 it('the cluster overview shows warnings first, and counts workers by zone and state', async () => {

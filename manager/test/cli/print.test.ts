@@ -6,7 +6,6 @@ import { taskCommands } from '../../packages/cli/src/commands/task-commands.ts'
 import type { OutputStyle } from '../../packages/cli/src/flags/command.ts'
 import { createEventPrinter } from '../../packages/cli/src/output/event-lines.ts'
 import { createOutputStyle } from '../../packages/cli/src/output/style.ts'
-import { COMMAND_PROFILES } from '../../packages/cli/src/profile.ts'
 import {
   escapeAnswerStrings,
   escapeToOneLine,
@@ -44,10 +43,7 @@ describe('printing of untrusted strings', () => {
       answer: unknown,
       style: OutputStyle,
     ) => string
-    const rows = show(
-      escapeAnswerStrings([task, task]),
-      createOutputStyle(COMMAND_PROFILES.leastwise, new PassThrough()),
-    ).split('\n')
+    const rows = show(escapeAnswerStrings([task, task]), createOutputStyle(new PassThrough())).split('\n')
     expect(rows).toHaveLength(3)
     expect(rows[1]).toContain(String.raw`/bin/echo \u001b[2J`)
     expect(rows.map(stripVTControlCharacters)).toEqual(rows)
@@ -59,7 +55,6 @@ describe('printing of untrusted strings', () => {
       expect(JSON.parse(text)).toEqual({ labels: { [HOSTILE]: HOSTILE } })
       expect(escapeToOneLine(text.replaceAll('\n', ''))).toBe(text.replaceAll('\n', ''))
     }
-    expect(secretCommands.find(({ name }) => name === 'secret inspect')?.show).toBe('json')
   })
 
   it('line breaks are kept only in PEM fields', () => {
@@ -72,8 +67,7 @@ describe('printing of untrusted strings', () => {
 
   it('an event with an untrusted string is printed on one line, as plain text and as JSON', () => {
     const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
-    for (const asJson of [false, true])
-      createEventPrinter(asJson, COMMAND_PROFILES.leastwise)({ event: 'task', host: HOSTILE })
+    for (const asJson of [false, true]) createEventPrinter(asJson)({ event: 'task', host: HOSTILE })
     const [words = '', record = ''] = write.mock.calls.map(([text]) => String(text))
     expect(words).toMatch(/^[^\n]+\n$/)
     expect(words).toContain(`host=${SHOWN}`)

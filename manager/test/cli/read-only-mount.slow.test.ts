@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { systemError } from '../../../packages/raftlog/src/node/disk/system-error.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 
-const COMMAND = fileURLToPath(new URL('../../packages/cluster/src/bin.js', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../packages/cluster/src/leastwise.js', import.meta.url))
 
 /** Runs a command with an empty read-only file system at `directory`. The mount ends with the command. */
 const runWithMount = (directory: string, ...command: readonly string[]) =>

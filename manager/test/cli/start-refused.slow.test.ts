@@ -60,16 +60,6 @@ describe.concurrent('an unusable data directory', () => {
   it.each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)('a %s of leastwise-orchestrator refuses a data directory whose parent is missing', async (_name, at) => {
-    await using sandbox = new Sandbox()
-    const outcome = await run(at(sandbox.path('missing/data')), { command: 'leastwise-orchestrator' })
-    expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_MISSING')
-    expect(readdirSync(sandbox.directory)).toEqual([])
-  })
-
-  it.each([
-    ['manager', managerAt],
-    ['worker', workerAt],
   ] as const)(
     'a %s refuses a data directory that is a file, is below a file, or is a link to a file',
     async (_name, at) => {
@@ -84,25 +74,6 @@ describe.concurrent('an unusable data directory', () => {
       )
       expect(new Set(codes)).toEqual(new Set(['DATA_DIRECTORY_UNWRITABLE']))
       expect(contentOf(sandbox.directory)).toEqual(before)
-    },
-  )
-
-  it.each([
-    ['manager', managerAt],
-    ['worker', workerAt],
-  ] as const)(
-    'a %s of leastwise-orchestrator refuses a data directory that other users can access',
-    async (_name, at) => {
-      await using sandbox = new Sandbox()
-      const data = sandbox.path('data')
-      mkdirSync(data)
-      for (const mode of at === managerAt ? [0o755, 0o701] : [0o710]) {
-        chmodSync(data, mode)
-        const outcome = await run(at(data), { command: 'leastwise-orchestrator' })
-        expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_OPEN')
-        expect(outcome.stderr).toContain('chmod 700')
-      }
-      expect(readdirSync(data)).toEqual([])
     },
   )
 

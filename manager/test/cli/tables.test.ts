@@ -4,16 +4,13 @@ import { describe, expect, it } from 'vitest'
 import { formatNodes } from '../../packages/cli/src/output/node-table.ts'
 import { createOutputStyle } from '../../packages/cli/src/output/style.ts'
 import { formatTasks } from '../../packages/cli/src/output/task-table.ts'
-import { COMMAND_PROFILES } from '../../packages/cli/src/profile.ts'
 import { NODE_STATES, type NodeAnswer } from '../../packages/contract/src/answers/nodes.ts'
 import type { ListedTask } from '../../packages/contract/src/answers/tasks.ts'
 import { escapeAnswerStrings } from '../../packages/contract/src/system/terminal-escaping.ts'
 import { nodeId } from '../cluster/support/cluster-support.ts'
 
-const forPeople = createOutputStyle(COMMAND_PROFILES.leastwise, new PassThrough())
-const forScripts = createOutputStyle(COMMAND_PROFILES['leastwise-orchestrator'], new PassThrough())
+const forPeople = createOutputStyle(new PassThrough())
 const NOON = new Date(2026, 2, 2, 12).getTime()
-const NOON_UTC = new Date(NOON).toISOString().replace('.000', '')
 const cellsOf = (text: string): readonly (readonly string[])[] => text.split('\n').map((line) => line.split(/ {2,}/))
 
 const node: NodeAnswer = {
@@ -62,13 +59,6 @@ describe('node ls', () => {
       }),
     )
   })
-
-  it('"leastwise-orchestrator node ls" prints all nine columns', () => {
-    expect(cellsOf(formatNodes([node], forScripts))).toEqual([
-      ['ID', 'ROLE', 'STATE', 'CERTIFICATE', 'VALID UNTIL', 'SERIAL', 'ZONE', 'HOST', 'LAST HEARD'],
-      [node.id, 'worker', 'ready', 'issued', NOON_UTC, 'ab12', 'db', 'db-1', 'now'],
-    ])
-  })
 })
 
 describe('task ls', () => {
@@ -89,12 +79,5 @@ describe('task ls', () => {
     [{ state: 'rejected', message: 'x'.repeat(512) }, `${'x'.repeat(77)}...`],
   ])('shows why a task is in its current state, for a task with the fields %j', (fields, reason) => {
     expect(cellsOf(formatTasks([{ ...task, ...fields }], forPeople))[1]?.at(-1)).toBe(reason)
-  })
-
-  it('"leastwise-orchestrator task ls" prints the columns ID, NODE, STATE, EXIT, SECRETS, CREATED and COMMAND', () => {
-    expect(cellsOf(formatTasks([task], forScripts))).toEqual([
-      ['ID', 'NODE', 'STATE', 'EXIT', 'SECRETS', 'CREATED', 'COMMAND'],
-      [task.id, task.nodeId, 'running', '-', 'db', NOON_UTC, 'sleep 60'],
-    ])
   })
 })

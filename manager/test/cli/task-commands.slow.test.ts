@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { requires } from '../../../test/support/probes.ts'
 import { until } from '../../../test/support/until.ts'
 import type { TaskAnswer, TaskDetails } from '../../packages/contract/src/answers/tasks.ts'
-import { answerOf, operate, operateFormer, refusalCode, withOptions } from '../cluster/support/operator-command.ts'
+import { answerOf, operate, refusalCode, withOptions } from '../cluster/support/operator-command.ts'
 
 describe('an operator', requires('tmpfs'), () => {
   let directory: string
@@ -28,8 +28,6 @@ describe('an operator', requires('tmpfs'), () => {
   })
   const ask = async (args: readonly string[], input = '') =>
     await operate(withOptions(args, '--data', join(directory, 'manager')), input)
-  const askFormer = async (...args: readonly string[]) =>
-    await operateFormer([...args, '--data', join(directory, 'manager')])
   const askForData = async (args: readonly string[], input = '') => await ask(withOptions(args, '--json'), input)
   const run = async (script: string, ...options: readonly string[]): Promise<string> => {
     const task = ['task', 'run', '--zone', 'jobs', ...options, '--', '/bin/sh', '-c', script]
@@ -73,7 +71,7 @@ describe('an operator', requires('tmpfs'), () => {
 
   it('"task run --handler" runs a named handler on a node, but a drained node gets no task until "node undrain"', async () => {
     const human = async (...args: readonly string[]) =>
-      (await operate([...args, '--data', join(directory, 'manager')], '', 'leastwise')).stdout
+      (await operate([...args, '--data', join(directory, 'manager')])).stdout
     node.run<{ readonly code: number }>('exit', ({ spec }) => ({ exitCode: spec.code }))
     await until('the function', () => manager.nodes.inspect(node.id).runs?.handlers.length === 1)
     const task = ['task', 'run', '--handler', 'exit', '--wait', '--spec']
@@ -92,7 +90,7 @@ describe('an operator', requires('tmpfs'), () => {
 
   it('labels are given, shown, filtered and required with the command', async () => {
     const human = async (...args: readonly string[]) =>
-      (await operate([...args, '--data', join(directory, 'manager')], '', 'leastwise')).stdout
+      (await operate([...args, '--data', join(directory, 'manager')])).stdout
     const flags = ['--label', 'b=2', '--label', 'a=1', '--data', join(directory, 'manager')]
     expect((await operate(['token', 'create', 'worker', ...flags])).stderr).toContain('labels a=1,b=2')
     expect(await human('token', 'ls')).toMatch(/LABELS\n[^]*a=1,b=2/)
@@ -127,7 +125,7 @@ describe('an operator', requires('tmpfs'), () => {
     expect(details.createdAt).toBeLessThanOrEqual(details.startedAt ?? 0)
     expect(details.startedAt).toBeLessThanOrEqual(details.endedAt ?? 0)
     const shown = answerOf(
-      await operate(['task', 'inspect', failed, '--data', join(directory, 'manager')], '', 'leastwise'),
+      await operate(['task', 'inspect', failed, '--data', join(directory, 'manager')]),
       (text) => text,
     )
     expect(shown).toMatch(/^EXIT +7\nMESSAGE +exit code 7\n/m)
@@ -150,24 +148,19 @@ describe('an operator', requires('tmpfs'), () => {
     const id = await run('exit 3', '--service', 'shop')
     await manager.tasks.ended(id)
     const shown = async (...args: readonly string[]): Promise<string> =>
-      (await operate([...args, '--data', join(directory, 'manager')], '', 'leastwise')).stdout
+      (await operate([...args, '--data', join(directory, 'manager')])).stdout
     const [, row = ''] = (await shown('task', 'ls', '--filter', `id=${id}`)).split('\n')
     expect(row).toMatch(
       new RegExp(`^${id} +${node.id.slice(0, 8)} +failed +3 +${hostname().slice(0, 8)}\\S* +shop .* exit code 3$`),
     )
     expect(await shown('task', 'inspect', id)).toContain(`\nHOST     ${hostname()}\nSERVICE  shop\n`)
-    expect((await askFormer('task', 'inspect', id)).stdout).not.toMatch(/^(HOST|SERVICE)/m)
     expect(manager.tasks.list({ id })).toMatchObject([{ host: hostname(), service: 'shop' }])
   })
 
-  it('"leastwise events" reports the end of a task, but "leastwise-orchestrator events" does not', async () => {
+  it('"leastwise events" reports the end of a task', async () => {
     const { id } = await manager.tasks.ended(await run('true'))
-    const { stdout } = await operate(['events', '--data', join(directory, 'manager')], '', 'leastwise')
+    const { stdout } = await operate(['events', '--data', join(directory, 'manager')])
     expect(stdout).toMatch(new RegExp(`task-ended +taskId=${id} nodeId=${node.id} state=complete exitCode=0\\n`))
-    for (const printed of [await askFormer('events'), await askFormer('events', '--json')]) {
-      expect(printed.stdout).toContain('node-connected')
-      expect(printed.stdout).not.toContain('task-ended')
-    }
   })
 
   it('the --zone flag sets the zone in which a secret may be used or a task runs', async () => {

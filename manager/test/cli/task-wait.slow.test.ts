@@ -83,7 +83,7 @@ describe('task run --wait', requires('tmpfs'), () => {
         printed[name] += text
       })
     const words = ['task', 'run', '--wait', '--node', id, '--data', join(directory, 'manager'), ...options]
-    const ended = runCommandLine('leastwise', [...words, '--', '/bin/sh', '-c', script], {
+    const ended = runCommandLine([...words, '--', '/bin/sh', '-c', script], {
       ...{ stdin: new PassThrough(), stdout: recorder('stdout'), stderr: recorder('stderr') },
     })
     return { printed, ended }

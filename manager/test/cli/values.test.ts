@@ -4,8 +4,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest'
 import { codePoint } from '../../../test/support/code-point.ts'
 import { machineHas, requires } from '../../../test/support/probes.ts'
 import { createEventPrinter } from '../../packages/cli/src/output/event-lines.ts'
-import { formatIsoTime, formatTable } from '../../packages/cli/src/output/table.ts'
-import { COMMAND_PROFILES } from '../../packages/cli/src/profile.ts'
+import { formatTable } from '../../packages/cli/src/output/table.ts'
 import { ClusterError, toPublicError } from '../../packages/contract/src/errors.ts'
 import { formatAddress, parseAddress } from '../../packages/contract/src/system/address.ts'
 import { formatDuration, parseDuration } from '../../packages/contract/src/system/duration.ts'
@@ -134,12 +133,6 @@ describe('a table', () => {
   it('a table without rows still prints its headings', () => {
     expect(formatTable(['ID', 'NAME'], [])).toBe('ID  NAME')
   })
-
-  it('a formatted timestamp omits the milliseconds if they are zero, and a missing timestamp is printed as a dash', () => {
-    expect(formatIsoTime(Date.UTC(2026, 10, 21, 12))).toBe('2026-11-21T12:00:00Z')
-    expect(formatIsoTime(Date.UTC(2026, 10, 21, 12) + 5)).toBe('2026-11-21T12:00:00.005Z')
-    expect(formatIsoTime(null)).toBe('-')
-  })
 })
 
 describe('a printed event', () => {
@@ -148,10 +141,7 @@ describe('a printed event', () => {
   })
   const printed = (json: boolean): string => {
     const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
-    createEventPrinter(
-      json,
-      COMMAND_PROFILES['leastwise-orchestrator'],
-    )({ event: 'ready', address: '127.0.0.1:1', nodes: 2, more: { a: [1] } })
+    createEventPrinter(json)({ event: 'ready', address: '127.0.0.1:1', nodes: 2, more: { a: [1] } })
     return write.mock.calls.map(([chunk]) => String(chunk)).join('')
   }
 

@@ -82,6 +82,6 @@ it('the task history of release 0.2 opens', async () => {
 it('the receipts of release 0.2 pass the verification', async () => {
   const streams = { stdin: Readable.from([]), stdout: new PassThrough(), stderr: new PassThrough() }
   const files = ['--verify', join(SAMPLES, '0.2/receipts.jsonl'), '--root', join(SAMPLES, '0.2/root.pem')]
-  expect(await runCommandLine('leastwise', ['secret', 'receipts', '--json', ...files], streams)).toBe(0)
+  expect(await runCommandLine(['secret', 'receipts', '--json', ...files], streams)).toBe(0)
   expect(JSON.parse(String(streams.stdout.read()))).toMatchObject({ first: 1, last: 18 })
 })

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { acquireSocketLock, setStrictFileRules } from '@leastwise/base/node'
+import { acquireSocketLock } from '@leastwise/base/node'
 import { type Manager, openJournal, openManager, openNode } from '@leastwise/cluster'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { requires } from '../../../test/support/probes.ts'
@@ -85,12 +85,6 @@ describe('a data directory', () => {
     },
   )
 
-  it('with strict file permission rules, a directory is refused if it has mode 0755 or its parent directories are missing', () => {
-    onTestFinished(setStrictFileRules(true))
-    expect(() => prepareDataDirectory(directoryWith(0o755))).toThrowCode('DATA_DIRECTORY_OPEN')
-    expect(() => prepareDataDirectory(join(tempDir(), 'a', 'b'))).toThrowCode('DATA_DIRECTORY_MISSING')
-  })
-
   it('a data directory can be reopened after Kubernetes applies fsGroup, unless the key file is writable by all users', async () => {
     const volume = tempDir()
     const open = async () => await openManager({ directory: join(volume, 'manager'), listen: '127.0.0.1:0' })
@@ -135,11 +129,9 @@ describe('a key file', () => {
     expect(warnings()[0]).toContain('defaultMode')
   })
 
-  it('refuses a mounted key file with mode 0666, and with strict file permission rules also refuses mode 0644', () => {
+  it('refuses a mounted key file with mode 0666', () => {
     expect(() => readKey(mountedKey(0o666))).toThrowCode('USAGE')
     expect(() => readSecretFile(mountedKey(0o666), 'the key')).toThrowCode('USAGE')
-    onTestFinished(setStrictFileRules(true))
-    expect(() => readKey(mountedKey(0o644))).toThrowCode('USAGE')
   })
 
   it('a group-writable key file is changed to mode 0600 in a volume with fsGroup, and is refused elsewhere', () => {

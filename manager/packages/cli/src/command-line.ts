@@ -1,6 +1,5 @@
 import type { Writable } from 'node:stream'
 import { type ParseArgsConfig, parseArgs } from 'node:util'
-import { setStrictFileRules } from '@leastwise/base/node'
 import {
   ClusterError,
   errorCodeOf,
@@ -32,7 +31,6 @@ import { findMostSimilarName } from './help/similar-name.ts'
 import { checkAnswerWords } from './output/answer-words.ts'
 import { reportProgress } from './output/progress.ts'
 import { createOutputStyle } from './output/style.ts'
-import { COMMAND_PROFILES, type CommandName, type CommandProfile } from './profile.ts'
 import { withTrustCommands } from './trust-hints.ts'
 import { onStopSignal } from './when-stopped.ts'
 
@@ -52,7 +50,6 @@ const BOOLEAN_FLAG = { type: 'boolean' } as const
 
 /** @param name - The name of the command that the options belong to, as shown in the help. */
 function parseCommandArguments(
-  profile: CommandProfile,
   name: string,
   args: readonly string[],
   options: ParseArgsOptions,
@@ -60,7 +57,7 @@ function parseCommandArguments(
 ): ParsedArguments {
   const end = args.indexOf('--')
   const mine = end < 0 ? args : args.slice(0, end)
-  const { values, positionals, tokens } = parseArgsOrThrowUsageError(profile, name, mine, options, takesRest && end < 0)
+  const { values, positionals, tokens } = parseArgsOrThrowUsageError(name, mine, options, takesRest && end < 0)
   const seen = new Set<string>()
   for (const token of tokens) {
     if (token.kind !== 'option' || options[token.name]?.multiple === true) continue
@@ -73,24 +70,7 @@ function parseCommandArguments(
   return { options: values as ParsedArguments['options'], positionals, rest: end < 0 ? [] : args.slice(end + 1) }
 }
 
-/**
- * Adds a callback that warns about a key file that every user can read, if the profile accepts such files.
- * `leastwise-orchestrator` accepts such files, because the first release accepted any file mode.
- */
-function withKeyFilePermissionWarning(
-  given: ParsedArguments,
-  profile: CommandProfile,
-  stderr: Writable,
-): ParsedArguments {
-  if (profile.refusesOpenKeyFiles) return given
-  const warnOfOpenFile = (message: string): void => {
-    stderr.write(`${profile.command}: warning: ${message}\n`)
-  }
-  return { ...given, warnOfOpenFile }
-}
-
 function parseArgsOrThrowUsageError(
-  profile: CommandProfile,
   name: string,
   args: readonly string[],
   options: ParseArgsOptions,
@@ -102,7 +82,7 @@ function parseArgsOrThrowUsageError(
     // Only the option's name is echoed, never a value that was given.
     const option = error instanceof Error ? /'(?:-\w, )?(--?[a-z-]+)/.exec(error.message)?.[1] : undefined
     const given = option ?? 'given'
-    const see = `see ${profile.command} help${profile.hasFullHelp ? ` ${name}` : ''}`
+    const see = `see leastwise help ${name}`
     const word = given.replace(/^-+/, '')
     if (errorCodeOf(error) !== 'ERR_PARSE_ARGS_UNKNOWN_OPTION')
       throw new ClusterError(
@@ -131,24 +111,19 @@ function moveOptionsAfterCommand(args: readonly string[]): readonly string[] {
 }
 
 async function runOperatorCommand(
-  profile: CommandProfile,
   command: OperatorCommand,
   args: readonly string[],
   streams: StandardStreams,
 ): Promise<number> {
   const options = { ...command.options, ...targetManagerOptions, json: BOOLEAN_FLAG, postgres: BOOLEAN_FLAG } as const
-  const given = withKeyFilePermissionWarning(
-    parseCommandArguments(profile, command.name, args, options, command.takesRest),
-    profile,
-    streams.stderr,
-  )
+  const given = parseCommandArguments(command.name, args, options, command.takesRest)
   const words = given.positionals
   const hasRightCount =
     words.length === command.positionals || (words.length === 0 && command.hasOptionalArgument === true)
   if (!hasRightCount || (given.rest.length > 0 && command.takesRest !== true)) {
     const isBare = command.takesRest === true && words.length > command.positionals
     const wrong = isBare ? 'put the command after --; ' : describeUsageProblem(given, [], command.positionals)
-    throw new ClusterError('USAGE', `${wrong}usage: ${profile.command} ${command.usage}`)
+    throw new ClusterError('USAGE', `${wrong}usage: leastwise ${command.usage}`)
   }
   await using visitor =
     given.options['postgres'] === true
@@ -161,33 +136,31 @@ async function runOperatorCommand(
     // A script may have a reason for a line break at the end.
     const isTypedValue = command.readsValue === true && streams.stderr.isTTY === true
     const warning = isTypedValue ? describeTrailingLineBreak(input) : null
-    if (warning !== null) streams.stderr.write(`${profile.command}: warning: ${warning}\n`)
+    if (warning !== null) streams.stderr.write(`leastwise: warning: ${warning}\n`)
     return input
   }
   // A command asks the manager before it reads its input, so a repetition loses no input.
-  const prepare = async (): Promise<AnyCommandCall> => await command.ask(given, readInput, profile, target)
-  const call = await (profile.waitsForStart ? retryWhileStarting(prepare) : prepare())
+  const prepare = async (): Promise<AnyCommandCall> => await command.ask(given, readInput, target)
+  const call = await retryWhileStarting(prepare)
   const isFiltered = 'list' in call && call.filters.length > 0
   let [exitCode, hasBegun] = [0, false]
-  const note = (text: string): void => void streams.stderr.write(`${profile.command}: ${text}\n`)
+  const note = (text: string): void => void streams.stderr.write(`leastwise: ${text}\n`)
   const tell = async (answer: never): Promise<void> => {
-    if (command.isPrinted?.(answer, profile) === false) return
-    const { pem, to } = command
-    const show = profile.isForScripts ? command.show : (command.inWords ?? command.show)
+    const { pem, show, to } = command
     exitCode = command.exitCode?.(answer) ?? 0
     hasBegun = true
     if (given.options['json'] === true) {
       await printAndFlush(toTerminalSafeJson(answer), streams.stdout)
       return
     }
-    const notice = command.notice?.(escapeAnswerStrings(answer), profile, given) ?? null
+    const notice = command.notice?.(escapeAnswerStrings(answer), given) ?? null
     if (notice !== null) note(notice)
-    const style = createOutputStyle(profile, streams.stdout, isFiltered)
-    const text = show === 'json' ? toTerminalSafeJson(answer, 2) : show(escapeAnswerStrings(answer, pem), style)
+    const style = createOutputStyle(streams.stdout, isFiltered)
+    const text = show(escapeAnswerStrings(answer, pem), style)
     const advice = command.advice?.(escapeAnswerStrings(answer), style) ?? null
     if (to !== undefined) await printAndFlush(text, streams[to(answer)], '')
-    else await printAndFlush(advice !== null && profile.isForScripts ? `${text}\n\n${advice}` : text, streams.stdout)
-    if (advice !== null && !profile.isForScripts) streams.stderr.write(`\n${advice}\n`)
+    else await printAndFlush(text, streams.stdout)
+    if (advice !== null) streams.stderr.write(`\n${advice}\n`)
   }
   const ask = async (): Promise<void> => {
     if ('parts' in call)
@@ -211,10 +184,10 @@ async function runOperatorCommand(
   })
   const progress = given.options['json'] === true ? undefined : command.progress?.(given)
   using _progress = reportProgress(target, progress, (line) => {
-    streams.stderr.write(`${profile.command}: ${line}\n`)
+    streams.stderr.write(`leastwise: ${line}\n`)
   })
   try {
-    await (profile.waitsForStart ? retryWhileStarting(ask) : ask())
+    await retryWhileStarting(ask)
   } catch (error) {
     // The next program in the pipeline, such as `head`, has closed the pipe. This is not an error.
     const mayEndEarly = 'inParts' in call || 'onlyReads' in call
@@ -225,88 +198,84 @@ async function runOperatorCommand(
   return exitCode
 }
 
-async function dispatchCommand(
-  profile: CommandProfile,
-  typed: readonly string[],
-  streams: StandardStreams,
-): Promise<number> {
-  const args = profile.takesOptionsFirst ? moveOptionsAfterCommand(typed) : typed
+async function dispatchCommand(typed: readonly string[], streams: StandardStreams): Promise<number> {
+  const args = moveOptionsAfterCommand(typed)
   const words = argumentsBeforeDoubleDash(args)
   const isHelp = args[0] === 'help' || words.some((word) => word === '--help' || word === '-h')
-  if (isHelp || (profile.hasFullHelp && args.length === 0)) {
+  if (isHelp || args.length === 0) {
     // The modules below load lazily, since most commands need none of them.
     const { formatHelp } = await import('./help/help-on.ts')
-    await printAndFlush(formatHelp(profile, words), streams.stdout)
+    await printAndFlush(formatHelp(words), streams.stdout)
     return 0
   }
-  if (profile.hasFullHelp && (args[0] === '--version' || args[0] === 'version')) {
+  if (args[0] === '--version' || args[0] === 'version') {
     const { VERSION } = await import('@leastwise/contract/version')
     await printAndFlush(VERSION, streams.stdout)
     return 0
   }
   const given = (words: number, options: ParseArgsOptions): ParsedArguments =>
-    parseCommandArguments(profile, args.slice(0, words).join(' '), args.slice(words), options)
+    parseCommandArguments(args.slice(0, words).join(' '), args.slice(words), options)
   if (args[0] === 'manager') {
     const { managerOptions, runManager } = await import('./processes/run-manager.ts')
-    return await runManager(withKeyFilePermissionWarning(given(1, managerOptions), profile, streams.stderr), profile)
+    return await runManager(given(1, managerOptions))
   }
   if (args[0] === 'worker') {
     const { runWorker, workerOptions } = await import('./processes/run-worker.ts')
-    return await runWorker(given(1, workerOptions), profile)
+    return await runWorker(given(1, workerOptions))
   }
   if (args[0] === 'run') {
     const { leaveProcessOneToShell } = await import('./processes/first-process.ts')
     const standIns = await leaveProcessOneToShell()
     const { runOptions, runProgramCommand } = await import('./processes/run-program.ts')
-    const parsed = parseCommandArguments(profile, 'run', args.slice(1), runOptions, true)
-    return await runProgramCommand(parsed, profile, standIns)
+    const parsed = parseCommandArguments('run', args.slice(1), runOptions, true)
+    return await runProgramCommand(parsed, standIns)
   }
   if (args[0] === 'restore') {
     const { restoreOptions, runRestore } = await import('./processes/run-restore.ts')
-    return await runRestore(withKeyFilePermissionWarning(given(1, restoreOptions), profile, streams.stderr), profile)
+    return await runRestore(given(1, restoreOptions))
   }
   if (args[0] === 'operator' && args[1] === 'request') {
     const { requestIdentity, identityRequestOptions } = await import('./commands/request.ts')
-    return await requestIdentity(given(2, identityRequestOptions), profile.command, streams.stdout)
+    return await requestIdentity(given(2, identityRequestOptions), streams.stdout)
   }
   if (args[0] === 'proof') {
     const { printProof, proofOptions } = await import('./commands/proof-command.ts')
-    return await printProof(given(1, proofOptions), profile.command, streams)
+    return await printProof(given(1, proofOptions), streams)
   }
   if (args[0] === 'console') {
     const { consoleOptions, runConsole } = await import('./processes/run-console.ts')
-    return await runConsole(given(1, consoleOptions), profile.command, streams.stdout)
+    return await runConsole(given(1, consoleOptions), streams.stdout)
   }
   if (args[0] === 'trust') {
     const { runTrustCommand } = await import('./commands/trust-commands.ts')
     const count = args[1] === 'reader' ? 3 : 2
-    return await runTrustCommand(args.slice(1, count).join(' '), (options) => given(count, options), profile, streams)
+    return await runTrustCommand(args.slice(1, count).join(' '), (options) => given(count, options), streams)
   }
   if (args[0] === 'completion') {
     const { printCompletion } = await import('./help/completion.ts')
     return await printCompletion(given(1, {}), streams.stdin, streams.stdout)
   }
   // Health checks run `status` often, so it does not load the other commands.
-  const isOverview = args[0] === overviewCommand.name && !profile.isForScripts
-  const all = isOverview ? [overviewCommand] : (await import('./commands/commands.ts')).listOperatorCommands(profile)
+  const isOverview = args[0] === overviewCommand.name
+  const all = isOverview ? [overviewCommand] : (await import('./commands/commands.ts')).OPERATOR_COMMANDS
   const found = all.find(({ name }) => name.split(' ').every((word, at) => args[at] === word))
   if (found === undefined) {
     const { unknownCommandError } = await import('./help/unknown-command.ts')
     const end = words.findIndex((word) => word.startsWith('-'))
-    throw unknownCommandError(profile, end < 0 ? words : words.slice(0, end))
+    throw unknownCommandError(end < 0 ? words : words.slice(0, end))
   }
-  return await runOperatorCommand(profile, found, args.slice(found.name.split(' ').length), streams)
+  return await runOperatorCommand(found, args.slice(found.name.split(' ').length), streams)
 }
 
 /**
  * Returns the code and message to print for an error. Error messages of the library never contain an address. So for
  * `ADDRESS_INVALID`, this function adds the address that the user typed.
  */
-async function describeErrorForUser(error: unknown, profile: CommandProfile, args: readonly string[]) {
+async function describeErrorForUser(error: unknown, args: readonly string[]) {
   const face = error instanceof RefusedError ? { code: error.code, message: error.message } : toPublicError(error)
   if (error instanceof Error && error.name === 'TrustError')
     return { ...face, message: withTrustCommands(face.message) }
-  if (face.code !== 'ADDRESS_INVALID' || !profile.givesHints) return face
+  if (face.code !== 'ADDRESS_INVALID') return face
   const { findInvalidAddress } = await import('./help/wrong-address.ts')
   const address = findInvalidAddress(argumentsBeforeDoubleDash(args))
   return address === null ? face : { ...face, message: face.message.replace('the address', `the address "${address}"`) }
@@ -315,27 +284,18 @@ async function describeErrorForUser(error: unknown, profile: CommandProfile, arg
 /**
  * Runs a command line.
  *
- * @param command - The name under which the program was called.
  * @returns the exit code: 0 for success, 1 for a refusal or failure, 2 for a wrong command line. A command that waits
  * for a task returns the task's exit code.
  */
-export async function runCommandLine(
-  command: CommandName,
-  args: readonly string[],
-  streams: StandardStreams = process,
-): Promise<number> {
-  const profile = COMMAND_PROFILES[command]
-  const restoreFileRules = setStrictFileRules(profile.hasStrictFileRules)
+export async function runCommandLine(args: readonly string[], streams: StandardStreams = process): Promise<number> {
   try {
-    return await dispatchCommand(profile, args, streams)
+    return await dispatchCommand(args, streams)
   } catch (error) {
-    const face = await describeErrorForUser(error, profile, args)
+    const face = await describeErrorForUser(error, args)
     if (argumentsBeforeDoubleDash(args).includes('--json'))
       streams.stdout.write(`${toTerminalSafeJson({ error: face })}\n`)
-    streams.stderr.write(`${command}: ${escapeToOneLine(`${face.code}: ${face.message}`)}\n`)
+    streams.stderr.write(`leastwise: ${escapeToOneLine(`${face.code}: ${face.message}`)}\n`)
     if (face.code === 'INTERNAL') streams.stderr.write(`${formatStackTrace(error)}\n`)
     return errorCodeOf(error) === 'USAGE' ? 2 : 1
-  } finally {
-    restoreFileRules()
   }
 }

@@ -3,7 +3,6 @@ import { enableCompileCache } from './compile-cache.ts'
 import { keepSharedStreamsBlocking } from './output/shared-streams.ts'
 import { hasTerminalAlone, keepTerminalModesAtExit } from './output/terminal-modes.ts'
 import { stopProcessOneAtSignals } from './processes/early-stop.ts'
-import type { CommandProfile } from './profile.ts'
 
 /** The commands that run until they are stopped. */
 const LONG_RUNNING_COMMANDS: readonly string[] = ['manager', 'run', 'worker']
@@ -11,7 +10,7 @@ const LONG_RUNNING_COMMANDS: readonly string[] = ['manager', 'run', 'worker']
 const OUTPUT_FLUSH_TIMEOUT_MS = 2000
 
 /** Runs the command line of this process. */
-export async function start(command: CommandProfile['command']): Promise<void> {
+export async function start(): Promise<void> {
   keepDebuggerShut()
   const [, , ...args] = process.argv
   stopProcessOneAtSignals(args[0] === 'run')
@@ -26,7 +25,7 @@ export async function start(command: CommandProfile['command']): Promise<void> {
   // The command's code is imported only after the Node.js inspector is closed. The import is slow, and the inspector
   // must not stay open for that long.
   const { runCommandLine } = await import('./command-line.ts')
-  process.exitCode = await runCommandLine(command, args)
+  process.exitCode = await runCommandLine(args)
   keepTerminalModesAtExit(mayRestoreModes)
   if (LONG_RUNNING_COMMANDS.includes(args[0] ?? ''))
     setTimeout(() => {

@@ -7,7 +7,7 @@ const { existsSync } = process.getBuiltinModule('node:fs')
 const built = new URL('../dist/start.js', import.meta.url)
 if (existsSync(built)) {
   const { start } = await import(built.href)
-  await start('leastwise')
+  await start()
 } else {
   process.stderr.write('leastwise is not built yet; run: npm run build\n')
   process.exitCode = 2

@@ -45,12 +45,11 @@ export const CLUSTER_ERROR_CODES = [
   // Remedy: Run as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
   // The data directory is not created. Cause: Its path has a broken symbolic link, no shell has expanded the path, or a
-  // build would replace the directory. With the command `leastwise-orchestrator`, a missing parent is a cause too.
+  // build would replace the directory.
   // Remedy: Correct the path, mount the volume, or create the missing directory first.
   'DATA_DIRECTORY_MISSING',
   // All users can write to a data directory that is not empty. With `multiProcess`, write access for its group is also
-  // refused. With `leastwise-orchestrator`, any access for other users is refused. Remedy: Check its files and run
-  // `chmod 700` on it, or use a new subdirectory.
+  // refused. Remedy: Check its files and run `chmod 700` on it, or use a new subdirectory.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',

@@ -14,17 +14,12 @@ import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isRoot } from '../../../../test/secrets/node/tmpfs-root.ts'
 import { walkLiveDirectory } from '../../../../test/support/files-below.ts'
-import type { CommandName } from '../../../packages/cli/src/profile.ts'
 import { callManager, type OperatorCall } from '../../../packages/cluster/src/operator/index.ts'
 import { type Outcome, operate, withOptions } from './operator-command.ts'
 
 /** The real command, in processes of its own: what these tests look at is what an operator would see. */
 
-const SOURCES = resolve(import.meta.dirname, '../../../packages/cluster/src')
-const COMMANDS: Readonly<Record<CommandName, string>> = {
-  leastwise: join(SOURCES, 'leastwise.js'),
-  'leastwise-orchestrator': join(SOURCES, 'bin.js'),
-}
+const COMMAND = resolve(import.meta.dirname, '../../../packages/cluster/src/leastwise.js')
 export const NOBODY = 65_534
 const AS_NOBODY = [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']
 /** Long for a busy machine; every wait ends as soon as what it waits for is there. */
@@ -50,8 +45,6 @@ export interface Running {
 }
 
 interface StartOptions {
-  /** The command to run. The default is `leastwise`. */
-  readonly command?: CommandName
   /** Start the process without `--json`, so that it prints for people. */
   readonly inWords?: boolean
   /** Run it as an ordinary user; needs root. */
@@ -64,9 +57,9 @@ interface StartOptions {
 
 function spawnCommand(
   args: readonly string[],
-  { command = 'leastwise', asNobody = false, through = [], env = {}, cwd }: StartOptions,
+  { asNobody = false, through = [], env = {}, cwd }: StartOptions,
 ): ChildProcess {
-  const words = [...through, process.execPath, COMMANDS[command], ...args]
+  const words = [...through, process.execPath, COMMAND, ...args]
   const [program = '', ...rest] = asNobody ? ['setpriv', ...AS_NOBODY, ...words] : words
   return spawn(program, rest, {
     stdio: ['pipe', 'pipe', 'pipe'],
@@ -109,7 +102,7 @@ export async function run(
 /** Why a child cannot run as an ordinary user here, or null. */
 export const noOrdinaryUser = (): string | null => {
   if (!isRoot) return 'only root can start a process as another user'
-  const tried = spawnSync('setpriv', [...AS_NOBODY, process.execPath, COMMANDS.leastwise, 'help'], { cwd: '/' })
+  const tried = spawnSync('setpriv', [...AS_NOBODY, process.execPath, COMMAND, 'help'], { cwd: '/' })
   return tried.status === 0 ? null : 'an ordinary user cannot read this clone, or setpriv is missing'
 }
 
@@ -175,14 +168,11 @@ export interface WorkerProcess {
 /** A directory with processes in it, all of which go when it is closed. */
 export class Sandbox implements AsyncDisposable {
   readonly directory: string
-  readonly #command: CommandName
   readonly #started: Running[] = []
   readonly #atEnd: (() => void)[] = []
   readonly #nodeIds = new Set<string>()
 
-  /** @param command - The command of all processes, and of `Manager.operate`. */
-  constructor(command: CommandName = 'leastwise') {
-    this.#command = command
+  constructor() {
     this.directory = mkdtempSync(join(tmpdir(), 'leastwise-sandbox-'))
     chmodSync(this.directory, 0o711)
   }
@@ -197,7 +187,7 @@ export class Sandbox implements AsyncDisposable {
   }
 
   start(args: readonly string[], options: StartOptions = {}): Running {
-    const running = startRunning(args, { command: this.#command, ...options })
+    const running = startRunning(args, options)
     this.#started.push(running)
     return running
   }
@@ -213,11 +203,8 @@ export class Sandbox implements AsyncDisposable {
     const process = this.start(['manager', '--data', data, '--listen', listen, ...more], options)
     const ready = await process.wait('ready')
     const token = async (role: string): Promise<string> => {
-      // Only `leastwise-orchestrator` prints tokens at its first start.
-      if (isFounding && (options.command ?? this.#command) === 'leastwise')
-        return (await callManager<{ readonly token: string }>(data, { path: 'token/create', body: { role } })).token
-      const shown = process.events.find((line) => line.event === 'join-token' && line['role'] === role)?.['token']
-      return typeof shown === 'string' ? shown : ''
+      if (!isFounding) return ''
+      return (await callManager<{ readonly token: string }>(data, { path: 'token/create', body: { role } })).token
     }
     return {
       data,
@@ -232,7 +219,7 @@ export class Sandbox implements AsyncDisposable {
           ...(body === undefined ? {} : { body }),
           ...(query === undefined ? {} : { query }),
         }),
-      operate: async (args, input) => await operate(withOptions(args, '--data', data, '--json'), input, this.#command),
+      operate: async (args, input) => await operate(withOptions(args, '--data', data, '--json'), input),
     }
   }
 

@@ -1,6 +1,5 @@
 import { Readable, Writable } from 'node:stream'
 import { runCommandLine } from '../../../packages/cli/src/command-line.ts'
-import type { CommandName } from '../../../packages/cli/src/profile.ts'
 
 export interface Outcome {
   readonly code: number | null
@@ -22,20 +21,12 @@ function record(): { readonly stream: Writable; readonly text: () => string } {
 }
 
 /** Runs an operator's command, as a process of its own would, but in this one: to start one takes longer than most commands. */
-export async function operate(
-  args: readonly string[],
-  input: Uint8Array | string = '',
-  command: CommandName = 'leastwise',
-): Promise<Outcome> {
+export async function operate(args: readonly string[], input: Uint8Array | string = ''): Promise<Outcome> {
   const [stdout, stderr] = [record(), record()]
   const stdin = Readable.from([Buffer.from(input)])
-  const code = await runCommandLine(command, args, { stdin, stdout: stdout.stream, stderr: stderr.stream })
+  const code = await runCommandLine(args, { stdin, stdout: stdout.stream, stderr: stderr.stream })
   return { code, signal: null, stdout: stdout.text(), stderr: stderr.text() }
 }
-
-/** Like {@link operate}, for tests of what the former command `leastwise-orchestrator` does differently. */
-export const operateFormer = async (args: readonly string[], input?: Uint8Array | string): Promise<Outcome> =>
-  await operate(args, input, 'leastwise-orchestrator')
 
 /** Puts options before the `--` of a command line. */
 export function withOptions(args: readonly string[], ...options: readonly string[]): readonly string[] {
@@ -49,11 +40,7 @@ export function refusalCode({ code, stdout, stderr }: Outcome): string {
   if (lines.length !== 1) throw new Error(`expected one JSON object, saw ${lines.length}: ${stdout}${stderr}`)
   const { error } = JSON.parse(lines[0]!) as { readonly error?: { readonly code: string; readonly message: string } }
   if (error === undefined) throw new Error(`expected a refusal, saw ${stdout}`)
-  if (
-    !stderr
-      .replace(/^leastwise-orchestrator: /m, 'leastwise: ')
-      .includes(`leastwise: ${error.code}: ${error.message}\n`)
-  )
+  if (!stderr.includes(`leastwise: ${error.code}: ${error.message}\n`))
     throw new Error(`standard error does not say ${error.code}: ${stderr}`)
   if (error.code === 'INTERNAL') throw new Error(`an internal error came out: ${stderr}`)
   if (/\n\s+at /.test(stderr)) throw new Error(`a stack came out: ${stderr}`)

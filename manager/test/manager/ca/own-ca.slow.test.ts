@@ -93,7 +93,7 @@ describe('the key of an imported CA', () => {
     }
   })
 
-  it('a CA key file with mode 0644 causes an error in the leastwise CLI, but only a warning in the leastwise-orchestrator CLI', async () => {
+  it('a CA key file with mode 0644 is refused', async () => {
     const more = files('readable', [company.certificate], company.privateKey)
     chmodSync(more[3] ?? '', 0o644)
     chmodSync(sandbox.path(''), 0o711)
@@ -101,9 +101,6 @@ describe('the key of an imported CA', () => {
     const refused = await run(start)
     expect(refused.code).toBe(2)
     expect(refused.stderr).toContain('run chmod 600')
-    const manager = await sandbox.manager('warned', '127.0.0.1:0', { more, command: 'leastwise-orchestrator' })
-    const { stderr } = await manager.process.kill('SIGTERM')
-    expect(stderr).toContain('warning: every user of this machine can read or change the file that --ca-key names')
   })
 })
 

@@ -22,7 +22,7 @@ const DAY_MS = 86_400_000
 
 /** A manager on a shared log whose reads can be replaced. The test ends each pause between two reads. */
 async function managerOnSharedLog() {
-  const opened = await (await createClusterInMemory(Date.now(), { tokensFor: [] })).open(null)
+  const opened = await (await createClusterInMemory(Date.now(), {})).open(null)
   const log = { read: (): Promise<void> => Promise.resolve(), isStandby: false }
   const engine: LogEngine = {
     ...opened.engine,

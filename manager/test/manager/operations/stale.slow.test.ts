@@ -5,7 +5,7 @@ import { createUnlockKey, openManager } from '@leastwise/cluster'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'
-import { answerOf, operate, operateFormer } from '../../cluster/support/operator-command.ts'
+import { answerOf, operate } from '../../cluster/support/operator-command.ts'
 
 async function scene() {
   const directory = tempDir()
@@ -31,7 +31,6 @@ it('"status", "secret inspect" and the metrics show an expired secret, but the m
   expect((await run('status')).stdout).toMatch(line)
   expect((await run('status')).stdout).toMatch(/^Cluster \w+ is degraded\.$/m)
   expect((await run('secret inspect db')).stdout).toMatch(line)
-  expect((await operateFormer(['status', '--data', data])).stdout).toMatch(/^ready {2}cluster .* degraded\n! The value/)
   expect(answerOf(await run('status --json'))).toMatchObject({
     ...{ state: 'ready', degraded: true },
     conditions: [{ kind: 'secret-expired', secret: 'db', version: 2 }],

@@ -16,7 +16,7 @@ import type { AutolockAnswer } from '../../../packages/contract/src/answers/keys
 import type { SecretAnswer } from '../../../packages/contract/src/answers/secrets.ts'
 import { operatorSocketPath } from '../../../packages/contract/src/system/socket-paths.ts'
 import { contentOf, type Manager, type Running, run, Sandbox } from '../../cluster/support/cluster-processes.ts'
-import { answerOf, type Outcome, operate, operateFormer, refusalCode } from '../../cluster/support/operator-command.ts'
+import { answerOf, type Outcome, operate, refusalCode } from '../../cluster/support/operator-command.ts'
 
 const lockOf = async (manager: Manager, mode: string): Promise<string> =>
   (await manager.call<AutolockAnswer>(`autolock/${mode}`)).unlockKey ?? ''
@@ -54,7 +54,7 @@ describe.concurrent('a manager with autolock', () => {
     await startLocked(sandbox, data)
     const before = contentOf(join(data, 'state'))
 
-    expect(await operateFormer(['status', '--data', data])).toMatchObject({ code: 0, stdout: 'locked\n' })
+    expect(answerOf(await operate(['status', '--data', data, '--json']))).toMatchObject({ state: 'locked' })
     expect(refusalCode(await operate(['secret', 'ls', '--data', data, '--json']))).toBe('LOCKED')
     const operations = [
       ...['autolock/off', 'autolock/on', 'autolock/rotate', 'backup/create', 'ca/bundle', 'ca/info', 'ca/issuers'],
@@ -200,8 +200,7 @@ describe.concurrent('a manager with autolock', () => {
 
 describe.concurrent('a manager that is killed', () => {
   it.each([0, 1, 2])('a manager that is killed while it creates the cluster can start again (%i)', async (round) => {
-    // Only this command creates tokens together with the cluster.
-    await using sandbox = new Sandbox('leastwise-orchestrator')
+    await using sandbox = new Sandbox()
     const data = sandbox.path('data')
     const args = ['manager', '--data', data, '--listen', '127.0.0.1:0']
     // Each round waits for another sign of life before the kill; the first kills within the founding for certain.
@@ -217,17 +216,10 @@ describe.concurrent('a manager that is killed', () => {
     const end = Date.now() + 15_000
     while (!signs[round]!() && !existsSync(join(data, 'state')) && Date.now() < end) await pause(1)
     await first.kill('SIGKILL')
-    const shown = first.events.filter(({ event }) => event === 'join-token').length
 
     const second = sandbox.start(args)
     await second.wait('ready')
     expect(readdirSync(data).sort()).toEqual(['operator.sock', 'state'])
-    // Tokens are shown by the process that made the cluster, and by no other.
-    const again = second.events.filter(({ event }) => event === 'join-token').length
-    if (shown === 0) expect([0, 2]).toContain(again)
-    else expect(again).toBe(0)
-    const tokens = await callManager<readonly unknown[]>(data, { path: 'token/ls' })
-    expect(tokens).toHaveLength(2)
     await create(data, 'works')
   })
 

@@ -1,8 +1,6 @@
 import { parseNodeId } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
-import { shouldPrintEvent } from '../../../packages/cli/src/output/event-lines.ts'
-import { COMMAND_PROFILES } from '../../../packages/cli/src/profile.ts'
 import type { ManagerAnnouncement } from '../../../packages/contract/src/events/events.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { announceRemovalsAndTaskEnds } from '../../../packages/manager/src/state/announce-ends.ts'
@@ -87,14 +85,4 @@ it("a task is reported as orphaned when a manager of release 0.2 removes the tas
     { event: 'node-removed', nodeId: ONE, reason: 'gone' },
     { ...ended, taskId: 'living', state: 'orphaned', exitCode: null },
   ])
-})
-
-it("the leastwise-orchestrator CLI prints a worker's task-ended events, but not a manager's task-ended or node-removed events", () => {
-  const events = [{ event: 'task-ended', taskId: 'a' }, ended, { event: 'node-removed', nodeId: ONE }]
-  expect(events.map((event) => shouldPrintEvent(event, COMMAND_PROFILES['leastwise-orchestrator']))).toEqual([
-    true,
-    false,
-    false,
-  ])
-  expect(events.map((event) => shouldPrintEvent(event, COMMAND_PROFILES.leastwise))).toEqual([true, true, true])
 })

@@ -9,7 +9,6 @@ import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { startPostgres, type TestDatabase, type TestPostgres } from '../../../../test/peers/support/postgres.ts'
 import { readPage } from '../../../../test/peers/support/user-project.ts'
 import { until } from '../../../../test/support/until.ts'
-import type { ParsedArguments } from '../../../packages/cli/src/flags/command.ts'
 import { readPostgresFlags } from '../../../packages/cli/src/flags/postgres-flags.ts'
 import { createPostgresClient } from '../../../packages/manager/src/stores/postgres/sql/postgres-client.ts'
 import { operate } from '../../cluster/support/operator-command.ts'
@@ -155,12 +154,11 @@ describePeer('faults of PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     await database.admin("CREATE ROLE guarded LOGIN PASSWORD 'heron' IN ROLE app")
     await postgres.configure({ 'pg_hba.conf': 'host all guarded 127.0.0.1/32 md5\nhost all all 127.0.0.1/32 trust\n' })
     const file = join(directory, 'url')
-    const writeUrl = (password: string) => writeFileSync(file, database.url.replace('app@', `guarded:${password}@`))
+    const writeUrl = (password: string) =>
+      writeFileSync(file, database.url.replace('app@', `guarded:${password}@`), { mode: 0o600 })
     writeUrl('heron')
     stubEnv({ LEASTWISE_POSTGRES_URL_FILE: file, LEASTWISE_UNLOCK_KEY: unlockKey })
-    const manager = await open(
-      readPostgresFlags({ options: {}, warnOfOpenFile: () => undefined } as unknown as ParsedArguments),
-    )
+    const manager = await open(readPostgresFlags({ options: {}, positionals: [], rest: [] }))
     await database.admin("ALTER ROLE guarded PASSWORD 'egret'")
     await Promise.all(
       ['a', 'b', 'c', 'd'].map((name) => manager.secrets.create({ name, value: 'on open connections' })),

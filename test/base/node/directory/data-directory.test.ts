@@ -1,6 +1,6 @@
 import { chmodSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { prepareDataDirectory, setStrictFileRules, tightenPermissions } from '@leastwise/base/node'
+import { prepareDataDirectory, tightenPermissions } from '@leastwise/base/node'
 import { IdentityError } from '@leastwise/identity'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { fakeFs } from '../../../support/fake-fs.ts'
@@ -33,11 +33,6 @@ describe('a data directory is refused', () => {
 
   it('if all users could have changed its only file', requires('POSIX'), () => {
     expect(prepare(directoryWithState(0o777).directory)).toThrowCode('DATA_DIRECTORY_OPEN')
-  })
-
-  it('if its group can enter it, and the rules are strict', requires('POSIX'), () => {
-    onTestFinished(setStrictFileRules(true))
-    expect(prepare(directoryWithState(0o750).directory)).toThrowCode('DATA_DIRECTORY_OPEN')
   })
 
   it('if it belongs to another user', requires('POSIX'), () => {

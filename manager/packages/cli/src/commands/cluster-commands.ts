@@ -6,17 +6,14 @@ import {
   listIssuers,
   readBundle,
   readCa,
-  readStatus,
   rotateAutolock,
   signCrl,
   startAutolock,
   stopAutolock,
   unlockManager,
 } from '@leastwise/contract'
-import type { OperatorCommand, OutputStyle, ParsedArguments } from '../flags/command.ts'
+import type { OperatorCommand, ParsedArguments } from '../flags/command.ts'
 import { readUnlockKey } from '../flags/unlock-key.ts'
-import { describeHealthCondition } from '../output/condition-in-words.ts'
-import type { CommandProfile } from '../profile.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
 import { formatPinnedKeyReplacedNotice } from './node-commands.ts'
 import { formatWarning } from './overview-command.ts'
@@ -57,10 +54,10 @@ const createUnlockKeyText = async (): Promise<string> =>
 const OLD_KEY_NOTICE =
   'Older backups open only with the old key. Keep that key as long as you keep them, and make a new backup.'
 
-function formatAutolockNotice(answer: AutolockAnswer, profile: CommandProfile, given: ParsedArguments): string | null {
+function formatAutolockNotice(answer: AutolockAnswer, given: ParsedArguments): string | null {
   const lines = [
     given.positionals[0] === 'rotate' && answer.unlockKey !== undefined ? OLD_KEY_NOTICE : [],
-    formatPinnedKeyReplacedNotice(answer, profile) ?? [],
+    formatPinnedKeyReplacedNotice(answer) ?? [],
     (answer.warnings ?? []).map((warning) => formatWarning(warning, 0)),
   ].flat()
   return lines.length === 0 ? null : lines.join('\n')
@@ -79,23 +76,10 @@ function formatAutolock(answer: AutolockAnswer): string {
   )
 }
 
-const describeNewUnlockKey = (answer: AutolockAnswer, { command }: OutputStyle): string | null =>
+const describeNewUnlockKey = (answer: AutolockAnswer): string | null =>
   answer.unlockKey === undefined
     ? null
-    : `After a restart the manager stays locked until it gets this key (${command} unlock).\nIt is not stored anywhere: keep it safe. This is the only time that it is shown.${formatKeptKeys(answer, 'The manager tries again, and reports it in its events.')}`
-
-/** The `status` command of `leastwise-orchestrator`. */
-export const statusCommand: OperatorCommand = defineCommand(readStatus, {
-  name: 'status',
-  summary: 'say whether the manager is ready, locked, or read-only after a write that failed',
-  // A locked manager reports only the field `state`.
-  show: ({ state, clusterId, nodeId, address, conditions = [] }, style) => {
-    if (clusterId === '') return state
-    // Scripts read the first words of this line, so the health conditions are added at the end of the line.
-    const head = `${state}  cluster ${clusterId}  node ${nodeId}  at ${address}${conditions.length === 0 ? '' : '  degraded'}`
-    return [head, ...conditions.map((condition) => `! ${describeHealthCondition(condition, style)}`)].join('\n')
-  },
-})
+    : `After a restart the manager stays locked until it gets this key (leastwise unlock).\nIt is not stored anywhere: keep it safe. This is the only time that it is shown.${formatKeptKeys(answer, 'The manager tries again, and reports it in its events.')}`
 
 export const clusterCommands: readonly OperatorCommand[] = [
   defineCommand(readCa, {

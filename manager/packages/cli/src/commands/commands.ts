@@ -1,8 +1,7 @@
 import type { OperatorCommand } from '../flags/command.ts'
-import type { CommandProfile } from '../profile.ts'
 import { auditCommand } from './audit-command.ts'
 import { backupCommands } from './backup-commands.ts'
-import { clusterCommands, statusCommand } from './cluster-commands.ts'
+import { clusterCommands } from './cluster-commands.ts'
 import { eventCommands } from './event-commands.ts'
 import { identityGrantCommands } from './identity-commands.ts'
 import { joinRuleCommands } from './join-rule-commands.ts'
@@ -22,8 +21,8 @@ import { taskCommands } from './task-commands.ts'
 import { tokenCommands } from './token-commands.ts'
 
 /** The commands that an operator can send to a manager, in the order in which help lists them. */
-export const listOperatorCommands = (profile: CommandProfile): readonly OperatorCommand[] => [
-  profile.isForScripts ? statusCommand : overviewCommand,
+export const OPERATOR_COMMANDS: readonly OperatorCommand[] = [
+  overviewCommand,
   ...clusterCommands,
   ...eventCommands,
   auditCommand,

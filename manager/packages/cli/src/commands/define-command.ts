@@ -9,7 +9,6 @@ import {
 import type { RemoteManager } from '@leastwise/operator'
 import type { AnyCommandCall, OperatorCommand, OutputStyle, ParsedArguments } from '../flags/command.ts'
 import { flagNameOf, isRepeatableField, readFields } from '../flags/field-flags.ts'
-import type { CommandProfile } from '../profile.ts'
 
 /** The input that a command can read in addition to the fields of its operation. */
 export interface CommandInput {
@@ -34,13 +33,11 @@ export interface CommandDefinition<Input, Answer>
    * @param input - The fields that were parsed from the arguments and flags.
    */
   readonly ask?: (input: OperationHandlerInput<Input>, line: CommandInput) => AnyCommandCall | Promise<AnyCommandCall>
-  readonly show: ((answer: Answer, style: OutputStyle) => string) | 'json'
-  readonly inWords?: (answer: Answer, style: OutputStyle) => string
+  readonly show: (answer: Answer, style: OutputStyle) => string
   readonly pem?: readonly (Answer extends unknown ? keyof Answer & string : never)[]
   readonly to?: (answer: Answer) => 'stderr' | 'stdout'
-  readonly notice?: (answer: Answer, profile: CommandProfile, given: ParsedArguments) => string | null
+  readonly notice?: (answer: Answer, given: ParsedArguments) => string | null
   readonly advice?: (answer: Answer, style: OutputStyle) => string | null
-  readonly isPrinted?: (answer: Answer, profile: CommandProfile) => boolean
   readonly exitCode?: (answer: Answer) => number
 }
 
@@ -84,8 +81,8 @@ export function defineCommand<Input, Answer>(
     positionals: positionals.length,
     options: Object.fromEntries(help.map(([flag]) => optionOf(flag))),
     help,
-    ask: async (given, readInput, { hasPresets }, manager) =>
-      await ask(readFields(operation, given, hasPresets) as OperationHandlerInput<Input>, {
+    ask: async (given, readInput, manager) =>
+      await ask(readFields(operation, given) as OperationHandlerInput<Input>, {
         given,
         readInput,
         manager,

@@ -1,6 +1,6 @@
 import { followEvents, readMetrics } from '@leastwise/contract'
 import type { OperatorCommand } from '../flags/command.ts'
-import { formatEventLine, shouldPrintEvent } from '../output/event-lines.ts'
+import { formatEventLine } from '../output/event-lines.ts'
 import { defineCommand } from './define-command.ts'
 
 export const eventCommands: readonly OperatorCommand[] = [
@@ -8,7 +8,6 @@ export const eventCommands: readonly OperatorCommand[] = [
     name: 'events',
     summary: 'print recent events of the manager, and with --follow new ones; with --json one object a line',
     show: formatEventLine,
-    isPrinted: shouldPrintEvent,
   }),
   defineCommand(readMetrics, {
     name: 'metrics',

@@ -20,33 +20,27 @@ import {
 import type { OperatorCommand } from '../flags/command.ts'
 import { formatNodeDetails, formatNodes } from '../output/node-table.ts'
 import { formatRemainingSteps } from '../output/remaining-steps.ts'
-import type { CommandProfile } from '../profile.ts'
 import { defineCommand } from './define-command.ts'
 
 const formatRoleChange = ({ id, role, cutSessions }: RoleAnswer): string =>
   `${id}  ${role}  ${cutSessions} connection(s) cut`
 
-const formatRetirementNotice = ({ steps }: NodeLossAnswer, { command: called }: CommandProfile): string | null =>
-  steps === undefined ? null : `the manager knew keys that are now replaced:\n${formatRemainingSteps(steps, called)}`
+const formatRetirementNotice = ({ steps }: NodeLossAnswer): string | null =>
+  steps === undefined ? null : `the manager knew keys that are now replaced:\n${formatRemainingSteps(steps)}`
 
 /** Tells the operator what to do after a manager's pinned key (a key that renewals keep) was replaced. */
-export const formatPinnedKeyReplacedNotice = (
-  { unpinned }: UnpinningAnswer,
-  { command: called }: CommandProfile,
-): string | null =>
+export const formatPinnedKeyReplacedNotice = ({ unpinned }: UnpinningAnswer): string | null =>
   unpinned === undefined
     ? null
-    : `this manager has another key now; sign what ${called} node pin prints, or workers that ask their operators do not believe it`
+    : 'this manager has another key now; sign what leastwise node pin prints, or workers that ask their operators do not believe it'
 
 export const nodeCommands: readonly OperatorCommand[] = [
   defineCommand(promoteNode, {
     name: 'node promote',
     summary: 'promote a node to manager; it gets a new certificate, and the old ones are revoked',
     show: formatRoleChange,
-    notice: (_answer, { givesHints }) =>
-      givesHints
-        ? 'its tasks go on, and it gets no new ones. It becomes no manager by itself: start one with leastwise manager'
-        : null,
+    notice: () =>
+      'its tasks go on, and it gets no new ones. It becomes no manager by itself: start one with leastwise manager',
   }),
   defineCommand(demoteNode, {
     name: 'node demote',
@@ -86,9 +80,9 @@ export const nodeCommands: readonly OperatorCommand[] = [
     name: 'node drain',
     summary: 'give a worker no new tasks; its tasks run to their end, and replicas of services move',
     show: ({ id }) => id,
-    notice: ({ id, activeTasks }, { command: called, givesHints }) =>
-      givesHints && activeTasks > 0
-        ? `${activeTasks} task(s) of the node have not ended yet; to see them: ${called} task ls --filter node=${id}`
+    notice: ({ id, activeTasks }) =>
+      activeTasks > 0
+        ? `${activeTasks} task(s) of the node have not ended yet; to see them: leastwise task ls --filter node=${id}`
         : null,
   }),
   defineCommand(undrainNode, {
@@ -116,9 +110,9 @@ export const nodeCommands: readonly OperatorCommand[] = [
     name: 'node rm',
     summary: 'remove a node: its connections are cut, and its certificate is revoked',
     show: (removed) => `${removed.id}  ${removed.cutSessions} connection(s) cut`,
-    notice: (removed, profile) =>
+    notice: (removed) =>
       removed.suspended === undefined
-        ? formatRetirementNotice(removed, profile)
-        : `these workers are now suspended, because the removed machine may have had their token: ${removed.suspended.join(', ')}. Approve each one whose machine you know: ${profile.command} node approve ID`,
+        ? formatRetirementNotice(removed)
+        : `these workers are now suspended, because the removed machine may have had their token: ${removed.suspended.join(', ')}. Approve each one whose machine you know: leastwise node approve ID`,
   }),
 ]

@@ -73,7 +73,7 @@ export const oidcCommands: readonly OperatorCommand[] = [
     name: 'oidc rotate',
     summary: 'sign the JWTs and certificates of tasks with the next keys, which are published already',
     show: ({ current }) => `the keys ${current} sign now`,
-    notice: ({ former }, { command }) =>
-      `${former === null ? 'All keys are new. Now' : 'Before the next rotation,'} give each server ${command} oidc export DIR or ${command} ca tasks again.`,
+    notice: ({ former }) =>
+      `${former === null ? 'All keys are new. Now' : 'Before the next rotation,'} give each server leastwise oidc export DIR or leastwise ca tasks again.`,
   }),
 ]

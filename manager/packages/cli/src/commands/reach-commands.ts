@@ -22,13 +22,13 @@ export const reachCommands: readonly OperatorCommand[] = [
   defineCommand(findBlastRadius, {
     name: 'node blast-radius',
     summary: 'show what to rotate if this node is compromised; with --change, remove it and revoke its access at once',
-    show: ({ steps }, { command: called, list }) =>
+    show: ({ steps }, { list }) =>
       list(
         ['WHAT', 'WHY', 'TO CHANGE IT'],
         steps.map(({ kind, id, why, command: words, done }) => [
           `${kind} ${id}`,
           why,
-          words.length === 0 ? 'not needed' : done === true ? 'done' : [called, ...words].join(' '),
+          words.length === 0 ? 'not needed' : done === true ? 'done' : ['leastwise', ...words].join(' '),
         ]),
         'Nothing of this node is of any use to a thief.',
       ),

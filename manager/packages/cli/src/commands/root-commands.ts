@@ -1,22 +1,12 @@
-import { abortRootRotation, formatDuration, type RootAnswer, readRootStatus, rotateRoot } from '@leastwise/contract'
+import { abortRootRotation, type RootAnswer, readRootStatus, rotateRoot } from '@leastwise/contract'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { describeRootRotation } from '../output/root-in-words.ts'
 import { formatTable } from '../output/table.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
 
-/** Formats the root status as the first release did, because scripts read that format. */
-const formatRootStatusForScripts = (root: RootAnswer): readonly string[] => [
-  `phase      ${root.phase}`,
-  `nodes      ${root.converged} of ${root.affected} have come over, ${root.remaining} have not`,
-  `pace       ${root.pacePerSecond.toFixed(1)} a second`,
-  `ends in    ${root.etaMs === null ? 'unknown: it waits for nodes that are not there' : formatDuration(root.etaMs)}`,
-  `abort      ${root.abort}`,
-  ...root.blockers.map(({ code, fatal, nodes }) => `${fatal ? 'blocked by' : 'beware of '} ${code} ${nodes.join(' ')}`),
-]
-
 const formatRootStatus = (root: RootAnswer, style: OutputStyle): string =>
   [
-    ...(style.isForScripts ? formatRootStatusForScripts(root) : describeRootRotation(root, style)),
+    ...describeRootRotation(root, style),
     ...(root.stragglers.length === 0
       ? []
       : [
@@ -43,12 +33,12 @@ export const rootCommands: readonly OperatorCommand[] = [
       })
     },
     show: formatRootStatus,
-    notice: ({ joinRules }, { command }) =>
+    notice: ({ joinRules }) =>
       [
         ...(joinRules === undefined
           ? []
           : [
-              `The new root changes the digest with which workers join by ${joinRules.join(', ')}. When the root is replaced, give them the new --cluster from ${command} join-rule ls; the old one works as long as the old join tokens.`,
+              `The new root changes the digest with which workers join by ${joinRules.join(', ')}. When the root is replaced, give them the new --cluster from leastwise join-rule ls; the old one works as long as the old join tokens.`,
             ]),
         "When the root is replaced, make a new backup, also of the manager's database or disk. No node would trust the restore of an older one.",
       ].join(' '),

@@ -216,8 +216,7 @@ export const secretCommands: readonly OperatorCommand[] = [
     name: 'secret inspect',
     summary: 'show what is known of a secret, and which task has which version, never its value',
     ask: ({ secret }) => buildRequest(inspectSecret, { secret, versions: true }),
-    show: 'json',
-    inWords: (secret, { instant, emphasis }) =>
+    show: (secret, { instant, emphasis }) =>
       `${(secret.conditions ?? []).map((one) => `${emphasis('warning', '!')} ${describeHealthCondition(one, { instant })}\n`).join('')}${formatFieldList(
         [
           ['ID', secret.id],

@@ -88,7 +88,7 @@ export const serviceCommands: readonly OperatorCommand[] = [
     takesRest: true,
     ask: async (input, { given }) => buildRequest(updateService, await completeTaskInputFromFlags(input, given)),
     show: formatServiceName,
-    notice: (service, _profile, { options }) =>
+    notice: (service, { options }) =>
       formatServiceWaitingNotice(service) ?? (options['image'] === undefined ? null : formatSameTagNotice(service)),
   }),
   {

@@ -27,18 +27,17 @@ import {
   formatTaskIdentity,
 } from '../output/task-in-words.ts'
 import { formatTasks } from '../output/task-table.ts'
-import type { CommandName } from '../profile.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
 
 const formatTaskOutputLine = ({ text, missed }: TaskLine): string =>
   `${missed === true ? '-- some of what the task has printed is missing here --\n' : ''}${text}`
 
 /** Tells the user that a task waits for its node, and how to cancel the task. */
-function formatTaskWaitingNotice(task: TaskWithNodeState, called: CommandName): string | null {
+function formatTaskWaitingNotice(task: TaskWithNodeState): string | null {
   const wait = describeWaitForNode(task)
   return wait === null
     ? null
-    : `the task ${task.id} ${wait}. To give it up: ${called} task rm ${quoteForShell(task.id)}`
+    : `the task ${task.id} ${wait}. To give it up: leastwise task rm ${quoteForShell(task.id)}`
 }
 
 /**
@@ -60,15 +59,12 @@ function commandColumnHeadingOf({ handler, image, spec }: TaskDetails): string {
   return spec === undefined ? 'COMMAND' : 'SPEC'
 }
 
-function formatTaskDetails(task: TaskDetails, { command: called, instant, isForScripts }: OutputStyle): string {
-  const place = [
-    ['HOST', formatHostName(task.host, Infinity)],
-    ['SERVICE', task.service ?? '-'],
-  ] as const
+function formatTaskDetails(task: TaskDetails, { instant }: OutputStyle): string {
   const shown = formatFieldList([
     ['ID', task.id],
     ['NODE', task.nodeId],
-    ...(isForScripts ? [] : place),
+    ['HOST', formatHostName(task.host, Infinity)],
+    ['SERVICE', task.service ?? '-'],
     ['ZONE', task.zone ?? '-'],
     ['STATE', task.state],
     ['EXIT', task.exitCode === null ? '-' : String(task.exitCode)],
@@ -86,7 +82,7 @@ function formatTaskDetails(task: TaskDetails, { command: called, instant, isForS
     [commandColumnHeadingOf(task), formatCommandOrSpec(task)],
   ])
   const hasBegun = task.state !== 'rejected' && task.state !== 'orphaned' && (task.startedAt ?? task.endedAt) !== null
-  return !hasBegun ? shown : `${shown}\n\nWhat it has printed: ${called} task logs ${quoteForShell(task.id)}`
+  return !hasBegun ? shown : `${shown}\n\nWhat it has printed: leastwise task logs ${quoteForShell(task.id)}`
 }
 
 export const taskCommands: readonly OperatorCommand[] = [
@@ -110,11 +106,11 @@ export const taskCommands: readonly OperatorCommand[] = [
     show: (answer) =>
       'text' in answer ? formatTaskOutputLine(answer) : 'task' in answer ? '' : `${answer.id}  on ${answer.nodeId}\n`,
     to: (answer) => ('text' in answer ? answer.stream : 'stdout'),
-    notice: (answer, { command: called, givesHints }) => {
+    notice: (answer) => {
       if ('text' in answer) return null
-      if (!('task' in answer)) return givesHints ? formatTaskWaitingNotice(answer, called) : null
+      if (!('task' in answer)) return formatTaskWaitingNotice(answer)
       if (answer.isBack === true) return 'the node is back'
-      return answer.hasEnded ? describeTaskEnd(answer.task) : formatTaskWaitingNotice(answer.task, called)
+      return answer.hasEnded ? describeTaskEnd(answer.task) : formatTaskWaitingNotice(answer.task)
     },
     showUnsure: (_call, code, hasBegun) =>
       hasBegun && code !== 'NOT_FOUND'

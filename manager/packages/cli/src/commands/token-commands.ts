@@ -13,7 +13,6 @@ import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 
 function describeNewToken(made: NewTokenAnswer, style: OutputStyle): string {
-  if (style.isForScripts) return describeNewTokenForScripts(made, style)
   const { id, role, managers = [], expiresAt, maxUses, zone, removeAfterMs } = made
   const nodes = maxUses === 1 ? `one ${role}` : `${maxUses ?? 'any number of'} ${role}s`
   const until = expiresAt === null ? 'it is revoked' : style.instant(expiresAt)
@@ -31,9 +30,6 @@ function describeNewToken(made: NewTokenAnswer, style: OutputStyle): string {
     `To end it before: leastwise token revoke ${id}`,
   ].join('\n\n')
 }
-
-const describeNewTokenForScripts = (made: NewTokenAnswer, { instant }: OutputStyle): string =>
-  `id ${made.id}, role ${made.role}${made.zone === undefined ? '' : `, zone ${made.zone}`}, valid until ${made.expiresAt === null ? 'revoked or rotated' : instant(made.expiresAt)}, uses ${made.maxUses ?? 'unlimited'}\nThis is the only time that the token is shown.`
 
 const hasTokenForTemporaryNodes = (tokens: readonly TokenAnswer[]): boolean =>
   tokens.some((one) => one.removeAfterMs !== undefined)

@@ -1,10 +1,9 @@
 import type { ParseArgsConfig } from 'node:util'
 import { ClusterError, type OperatorCall } from '@leastwise/contract'
 import type { ListCall, RemoteManager, StreamingCall } from '@leastwise/operator'
-import type { CommandProfile } from '../profile.ts'
 
 /** The functions that format answers for human readers. */
-export interface OutputStyle extends CommandProfile {
+export interface OutputStyle {
   readonly instant: (at: number | null) => string
   /** Formats a table, or returns the message `none` if there are no rows. */
   readonly list: (headings: readonly string[], rows: readonly (readonly string[])[], none: string) => string
@@ -18,8 +17,6 @@ export interface ParsedArguments {
   readonly positionals: readonly string[]
   /** Everything after `--`. */
   readonly rest: readonly string[]
-  /** Called with a warning when every user can read a key file. If this callback is absent, such a file is refused. */
-  readonly warnOfOpenFile?: (message: string) => void
 }
 
 /**
@@ -72,18 +69,14 @@ export interface OperatorCommand {
   readonly ask: (
     given: ParsedArguments,
     readInput: (maxBytes: number) => Promise<Uint8Array>,
-    profile: CommandProfile,
     /** The manager that the command line names. It is empty for a command with `isLocal`. */
     manager: string | RemoteManager,
   ) => Promise<AnyCommandCall>
   /**
    * Formats the answer, or each message of a streamed answer, as human-readable text. The function receives the answer
-   * with each string escaped to fit on one line. With `'json'` in place of a function, the exact answer is printed as
-   * indented JSON.
+   * with each string escaped to fit on one line.
    */
-  readonly show: ((answer: never, style: OutputStyle) => string) | 'json'
-  /** The human-readable output of `leastwise` for an answer that `leastwise-orchestrator` prints as JSON. */
-  readonly inWords?: (answer: never, style: OutputStyle) => string
+  readonly show: (answer: never, style: OutputStyle) => string
   /** The fields of the answer that keep their line breaks, such as PEM. */
   readonly pem?: readonly string[]
   /**
@@ -92,16 +85,13 @@ export interface OperatorCommand {
    */
   readonly to?: (answer: never) => 'stderr' | 'stdout'
   /** A note for the user that goes to standard error; null if there is none. */
-  readonly notice?: (answer: never, profile: CommandProfile, given: ParsedArguments) => string | null
+  readonly notice?: (answer: never, given: ParsedArguments) => string | null
   /**
    * What to do with the value that `show` prints. It follows on standard error, so that a script captures only the value.
-   * `leastwise-orchestrator` prints it on standard output.
    */
   readonly advice?: (answer: never, style: OutputStyle) => string | null
   /** For a command that waits: the call that shows its progress, and the line for that call's answer. */
   readonly progress?: (given: ParsedArguments) => CommandProgress
-  /** Whether this message of a streamed answer is printed. By default every message is printed. */
-  readonly isPrinted?: (answer: never, profile: CommandProfile) => boolean
   /** The exit code after this answer, or after this message of a streamed answer. The default is 0. */
   readonly exitCode?: (answer: never) => number
   /**

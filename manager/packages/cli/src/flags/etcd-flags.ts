@@ -1,7 +1,6 @@
 import { ClusterError, formatPrivateKey } from '@leastwise/contract'
 import type { EtcdLogOptions } from '@leastwise/manager'
 import { acceptRolledBackLog } from '@leastwise/raftlog/internal'
-import type { CommandName } from '../profile.ts'
 import { readAcceptedRollbackEpoch } from './anchor-flags.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 import { readPemOption, readPrivateKeyOption } from './file-flags.ts'
@@ -14,7 +13,7 @@ const ETCD_FLAG_NAMES = ['engine', 'etcd', 'etcd-ca', 'etcd-cert', 'etcd-key', '
  *
  * @throws {@link ClusterError} `USAGE`
  */
-export function readEtcdFlags(given: ParsedArguments, command: CommandName): EtcdLogOptions | null {
+export function readEtcdFlags(given: ParsedArguments): EtcdLogOptions | null {
   const engine = readStringOption(given, 'engine') ?? 'file'
   if (engine !== 'file' && engine !== 'etcd') throw new ClusterError('USAGE', '--engine takes file or etcd')
   if (engine === 'file') {
@@ -27,7 +26,7 @@ export function readEtcdFlags(given: ParsedArguments, command: CommandName): Etc
     throw new ClusterError('USAGE', '--engine etcd needs --etcd https://HOST:PORT[,https://HOST:PORT...]')
   const needed = <T>(content: T | null, option: (typeof ETCD_FLAG_NAMES)[number]): T => {
     if (content !== null) return content
-    throw new ClusterError('USAGE', `--engine etcd needs --${option} FILE; see ${command} help`)
+    throw new ClusterError('USAGE', `--engine etcd needs --${option} FILE; see leastwise help`)
   }
   const serverName = readStringOption(given, 'etcd-name')
   const accepted = readAcceptedRollbackEpoch(given)

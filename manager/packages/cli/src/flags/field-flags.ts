@@ -91,16 +91,14 @@ function parseFieldValue({ kind, zero, unlimited }: OperationField, words: reado
 /**
  * Reads the fields of an operation from its arguments and flags.
  *
- * @param hasPresets - Whether a missing flag gets its field's `preset` value. False for `leastwise-orchestrator`, which
- * leaves the defaults to the manager.
  * @throws ClusterError `USAGE`
  */
-export function readFields(operation: AnyOperation, given: ParsedArguments, hasPresets: boolean): object {
+export function readFields(operation: AnyOperation, given: ParsedArguments): object {
   const positionals = [...given.positionals]
   const input: Record<string, unknown> = {}
   for (const [name, field] of listOperationFields(operation)) {
     const { argument, flag, preset } = field
-    let value = hasPresets ? preset : undefined
+    let value = preset
     if (argument !== undefined) value = parseFieldValue(field, positionals.splice(0, 1), `the ${name}`)
     else if (flag !== undefined && given.options[flagNameOf(flag)] !== undefined)
       value = parseFieldValue(field, readListOption(given, flagNameOf(flag)), `--${flagNameOf(flag)}`)

@@ -17,7 +17,7 @@ export function readOptionFile(given: ParsedArguments, option: string): Uint8Arr
 
 function readSecretOptionFile(given: ParsedArguments, option: string): Uint8Array | null {
   const path = readStringOption(given, option)
-  return path === undefined ? null : readSecretFile(path, describeOptionFile(option), given.warnOfOpenFile)
+  return path === undefined ? null : readSecretFile(path, describeOptionFile(option))
 }
 
 /**
@@ -28,7 +28,7 @@ function readSecretOptionFile(given: ParsedArguments, option: string): Uint8Arra
  */
 export function readOneLineSecretFileOption(given: ParsedArguments, option: string): string | null {
   const path = readStringOption(given, option)
-  return path === undefined ? null : readSecretLine(path, describeOptionFile(option), given.warnOfOpenFile)
+  return path === undefined ? null : readSecretLine(path, describeOptionFile(option))
 }
 
 /**

@@ -75,7 +75,7 @@ export async function readWorkToSign(given: ParsedArguments): Promise<SignableWo
   checkSealedWorkFlags(given)
   // Work with a sealed secret is signed exactly, so a bare name is no pattern there.
   const patterns = sealed.length > 0 ? [] : readListOption(given, 'secret').filter(isSecretNamePattern)
-  const input = readFields(runTask, given, false) as TaskRequest
+  const input = readFields(runTask, given) as TaskRequest
   const request = await completeTaskInputRequiringWork(
     { ...input, secrets: [...sealed, ...(input.secrets ?? []).filter((one) => !patterns.includes(one))] },
     given,

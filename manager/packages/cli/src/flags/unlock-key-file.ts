@@ -8,7 +8,7 @@ export function readUnlockKeyFileFlag(given: ParsedArguments): { readonly unlock
   if (path === undefined) return {}
   if (given.options['postgres'] === true)
     throw new ClusterError('USAGE', 'replicas read LEASTWISE_UNLOCK_KEY_FILE; leave --unlock-key-file out')
-  const content = readSecretFile(path, 'the file that --unlock-key-file names', given.warnOfOpenFile)
+  const content = readSecretFile(path, 'the file that --unlock-key-file names')
   const unlockKey = extractCredential('unlock key', decodeText(content))
   content.fill(0)
   return { unlockKey }

@@ -1,5 +1,4 @@
-import { listOperatorCommands } from '../commands/commands.ts'
-import { COMMAND_PROFILES } from '../profile.ts'
+import { OPERATOR_COMMANDS } from '../commands/commands.ts'
 import { MANAGER_OPTION_HELP } from './help-on.ts'
 import type { ProcessHelp } from './process-help.ts'
 import { processCommandHelp } from './processes.ts'
@@ -8,7 +7,7 @@ type Candidate = readonly [word: string, meaning?: string]
 
 const COMMANDS: readonly ProcessHelp[] = [
   ...processCommandHelp,
-  ...listOperatorCommands(COMMAND_PROFILES.leastwise).map((command) => ({
+  ...OPERATOR_COMMANDS.map((command) => ({
     ...command,
     options: [...command.help, ...MANAGER_OPTION_HELP],
   })),

@@ -1,6 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { listOperatorCommands } from '../commands/commands.ts'
-import type { CommandProfile } from '../profile.ts'
+import { OPERATOR_COMMANDS } from '../commands/commands.ts'
 import { processCommandHelp } from './processes.ts'
 import { findMostSimilarName } from './similar-name.ts'
 
@@ -11,10 +10,9 @@ import { findMostSimilarName } from './similar-name.ts'
 const SAFE_TO_ECHO_WORD_PATTERN = /^[A-Za-z-]{1,20}$/
 
 /** Creates the error for a command that does not exist. */
-export function unknownCommandError(profile: CommandProfile, words: readonly string[]): ClusterError {
-  const see = `see ${profile.command} help`
-  if (!profile.givesHints) return new ClusterError('USAGE', `no such command; ${see}`)
-  const names = [...processCommandHelp, ...listOperatorCommands(profile)].map(({ name }) => name)
+export function unknownCommandError(words: readonly string[]): ClusterError {
+  const see = 'see leastwise help'
+  const names = [...processCommandHelp, ...OPERATOR_COMMANDS].map(({ name }) => name)
   const [group = '', second = ''] = words
   const isGroup = names.some((name) => name.startsWith(`${group} `))
   if (isGroup && second === '')

@@ -1,5 +1,4 @@
 import { type Announcement, escapeToOneLine, formatDuration, toTerminalSafeJson as inJson } from '@leastwise/contract'
-import type { CommandProfile } from '../profile.ts'
 import { createRepetitionCheck } from './repeated-failures.ts'
 
 const formatEventField = (value: unknown): string => {
@@ -15,28 +14,10 @@ function formatFieldIfTimeOrDuration(name: string, value: unknown): readonly [st
   return name.endsWith('Ms') ? [name.slice(0, -2), formatDuration(value)] : [name, value]
 }
 
-const EVENTS_NOT_FOR_SCRIPTS = ['call-refused', 'changed', 'node-removed']
-
-/**
- * Whether the command prints this event. `leastwise-orchestrator` omits the events above and a manager's `task-ended`,
- * because existing scripts parse the output and do not expect these events.
- */
-export const shouldPrintEvent = (announcement: Announcement, profile: CommandProfile): boolean =>
-  !profile.isForScripts ||
-  // Only a manager's `task-ended` event has a `nodeId`. A worker's `task-ended` event is still printed, as in the first
-  // release.
-  !(
-    EVENTS_NOT_FOR_SCRIPTS.includes(announcement.event) ||
-    (announcement.event === 'task-ended' && 'nodeId' in announcement)
-  )
-
-/** Formats an event as one human-readable line. `leastwise-orchestrator` prints numbers without formatting. */
-export function formatEventLine(
-  { at, event, ...facts }: Announcement & { readonly at: number },
-  { isForScripts }: CommandProfile,
-): string {
+/** Formats an event as one human-readable line. */
+export function formatEventLine({ at, event, ...facts }: Announcement & { readonly at: number }): string {
   const rest = Object.entries(facts)
-    .map(([name, value]) => (isForScripts ? ([name, value] as const) : formatFieldIfTimeOrDuration(name, value)))
+    .map(([name, value]) => formatFieldIfTimeOrDuration(name, value))
     .map(([name, value]) => `${name}=${formatEventField(value)}`)
   return escapeToOneLine(`${new Date(at).toISOString()} ${event.padEnd(20)} ${rest.join(' ')}`)
 }
@@ -72,16 +53,13 @@ function createLineWriter(write: (text: string) => void): { add: (line: string) 
  * Prints the events of a process, one per line: for people, or as JSON objects. Disposal writes the waiting lines, so
  * that the error of a process is its last line.
  */
-export function createEventPrinter(
-  json: boolean,
-  profile: CommandProfile,
-): Disposable & ((announcement: Announcement) => void) {
+export function createEventPrinter(json: boolean): Disposable & ((announcement: Announcement) => void) {
   const { add, flush } = createLineWriter((text) => process.stdout.write(text))
-  const isRepeated = json || profile.isForScripts ? null : createRepetitionCheck()
+  const isRepeated = json ? null : createRepetitionCheck()
   const print = (announcement: Announcement): void => {
-    if (!shouldPrintEvent(announcement, profile) || isRepeated?.(announcement) === true) return
+    if (isRepeated?.(announcement) === true) return
     const event = { at: Date.now(), ...announcement }
-    add(`${json ? inJson(event) : formatEventLine(event, profile)}\n`)
+    add(`${json ? inJson(event) : formatEventLine(event)}\n`)
   }
   return Object.assign(print, { [Symbol.dispose]: flush })
 }

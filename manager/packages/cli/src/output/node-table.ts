@@ -1,6 +1,6 @@
 import { formatLabels, type NodeAnswer, type NodeDetails } from '@leastwise/contract'
 import type { OutputStyle } from '../flags/command.ts'
-import { formatFieldList, formatHostName, formatTable, truncateMiddle } from './table.ts'
+import { formatFieldList, formatHostName, truncateMiddle } from './table.ts'
 
 const LINE_WIDTH = 100
 /** A zone's name is never truncated to less than this width. */
@@ -14,22 +14,11 @@ const maxCellWidth = (cells: readonly string[]): number =>
 const formatLastHeard = ({ state, heardAt }: NodeAnswer, { instant }: OutputStyle): string =>
   state === 'ready' ? 'now' : instant(heardAt ?? null)
 
-/** The columns of the first release, which scripts read by position. */
-const formatNodesForScripts = (nodes: readonly NodeAnswer[], style: OutputStyle): string =>
-  formatTable(
-    ['ID', 'ROLE', 'STATE', 'CERTIFICATE', 'VALID UNTIL', 'SERIAL', 'ZONE', 'HOST', 'LAST HEARD'],
-    nodes.map((node) => [
-      ...[formatNodeId(node), node.role, node.state, node.certificate, style.instant(node.notAfter), node.serial],
-      ...[node.zone ?? '-', node.host ?? '-', formatLastHeard(node, style)],
-    ]),
-  )
-
 /**
- * Formats the answer of `node ls`. For `leastwise`, a line has at most 100 characters before the labels. If names are too long, the
+ * Formats the answer of `node ls`. A line has at most 100 characters before the labels. If names are too long, the
  * certificate column is left out first, and then the names are truncated.
  */
 export function formatNodes(nodes: readonly NodeAnswer[], style: OutputStyle): string {
-  if (style.isForScripts) return formatNodesForScripts(nodes, style)
   const column = (heading: string, cellOf: (node: NodeAnswer) => string): string[] => [heading, ...nodes.map(cellOf)]
   const start = [column('ID', formatNodeId), column('ROLE', ({ role }) => role), column('STATE', formatNodeState)]
   const heard = column('LAST HEARD', (node) => formatLastHeard(node, style))

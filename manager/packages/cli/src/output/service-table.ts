@@ -65,5 +65,5 @@ export function formatServiceDetails(service: ServiceDetails, style: OutputStyle
     ['UPDATED', style.instant(service.updatedAt)],
   ])
   if (tasks.length === 0) return fields
-  return `${fields}\n\n${formatTasks(tasks, style)}\n\nWhat a task has printed: ${style.command} task logs TASK`
+  return `${fields}\n\n${formatTasks(tasks, style)}\n\nWhat a task has printed: leastwise task logs TASK`
 }

@@ -2,8 +2,7 @@ import type { Writable } from 'node:stream'
 import type { WriteStream } from 'node:tty'
 import { styleText } from 'node:util'
 import type { OutputStyle } from '../flags/command.ts'
-import type { CommandProfile } from '../profile.ts'
-import { formatIsoTime, formatTable } from './table.ts'
+import { formatTable } from './table.ts'
 
 /** Formats a timestamp in local time, to the minute. A missing timestamp is a dash. */
 function formatLocalTime(at: number | null): string {
@@ -17,17 +16,14 @@ function formatLocalTime(at: number | null): string {
  *
  * @param isFiltered - Whether the user has filtered the list.
  */
-export function createOutputStyle(profile: CommandProfile, to: Writable, isFiltered = false): OutputStyle {
+export function createOutputStyle(to: Writable, isFiltered = false): OutputStyle {
   const hasColors = (to as Partial<WriteStream>).hasColors?.() === true
   return {
-    ...profile,
-    instant: profile.isForScripts ? formatIsoTime : formatLocalTime,
-    list: (headings, rows, none) =>
-      rows.length > 0 || profile.isForScripts
-        ? formatTable(headings, rows)
-        : isFiltered
-          ? 'Nothing matches the filter.'
-          : none,
+    instant: formatLocalTime,
+    list: (headings, rows, none) => {
+      if (rows.length > 0) return formatTable(headings, rows)
+      return isFiltered ? 'Nothing matches the filter.' : none
+    },
     emphasis: (kind, text) => (hasColors ? styleText(kind === 'heading' ? 'bold' : 'yellow', text) : text),
   }
 }

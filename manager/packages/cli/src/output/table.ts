@@ -34,6 +34,3 @@ export const formatHostName = (host: string | null | undefined, width = 24): str
 /** Formats one item, with one line for each field. */
 export const formatFieldList = (rows: readonly (readonly [name: string, value: string])[]): string =>
   rows.map(([name, value]) => `${name.padEnd(9)}${value}`).join('\n')
-
-export const formatIsoTime = (at: number | null): string =>
-  at === null ? '-' : new Date(at).toISOString().replace('.000Z', 'Z')

@@ -1,6 +1,6 @@
 import { type ListedTask, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
 import type { OutputStyle } from '../flags/command.ts'
-import { formatHostName, formatTable, truncateEnd } from './table.ts'
+import { formatHostName, truncateEnd } from './table.ts'
 import { describeTaskState, formatCommandOrSpec } from './task-in-words.ts'
 
 /**
@@ -23,19 +23,8 @@ function formatShortReason(task: ListedTask): string {
   return isWell ? '-' : truncateEnd(describeTaskState(task), 80)
 }
 
-/** The columns of the first release, which scripts read by position. */
-const formatTasksForScripts = (tasks: readonly ListedTask[], { instant }: OutputStyle): string =>
-  formatTable(
-    ['ID', 'NODE', 'STATE', 'EXIT', 'SECRETS', 'CREATED', 'COMMAND'],
-    tasks.map((task) => [
-      ...[task.id, task.nodeId, task.state, formatExitCode(task), formatSecretNames(task)],
-      ...[instant(task.createdAt), formatCommandOrSpec(task).slice(0, 40)],
-    ]),
-  )
-
 /** Formats the answer of `task ls`. Long values are truncated, and `task inspect` shows them in full. */
 export function formatTasks(tasks: readonly ListedTask[], style: OutputStyle): string {
-  if (style.isForScripts) return formatTasksForScripts(tasks, style)
   return style.list(
     ['ID', 'NODE', 'STATE', 'EXIT', 'HOST', 'SERVICE', 'SECRETS', 'CREATED', 'COMMAND', 'REASON'],
     tasks.map((task) => [

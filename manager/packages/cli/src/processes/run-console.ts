@@ -11,7 +11,6 @@ import { describeUsageProblem, type ParsedArguments, readCountOption } from '../
 import { toParserOptions } from '../flags/flag-table.ts'
 import { consoleFlags } from '../flags/process-flags.ts'
 import { readTargetManager, targetManagerOptions } from '../flags/target.ts'
-import type { CommandName } from '../profile.ts'
 import { createConsoleAccess } from './console-access.ts'
 
 export const consoleOptions = { ...toParserOptions(consoleFlags), ...targetManagerOptions }
@@ -44,9 +43,9 @@ function createGuardedListener(manager: ConsoleManager, announce: (link: string)
 }
 
 /** Serves the console on loopback until the process is told to stop. */
-export async function runConsole(given: ParsedArguments, command: CommandName, stdout: Writable): Promise<number> {
+export async function runConsole(given: ParsedArguments, stdout: Writable): Promise<number> {
   if (given.positionals.length + given.rest.length > 0)
-    throw new ClusterError('USAGE', `${describeUsageProblem(given, [])}usage: ${command} console [--port N]`)
+    throw new ClusterError('USAGE', `${describeUsageProblem(given, [])}usage: leastwise console [--port N]`)
   const wantedPort = given.options['port'] === '0' ? 0 : (readCountOption(given, 'port') ?? 0)
   if (wantedPort > MAX_PORT) throw new ClusterError('USAGE', `--port takes a number up to ${MAX_PORT}`)
   const stop = new AbortController()

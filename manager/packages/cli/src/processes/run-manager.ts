@@ -27,7 +27,6 @@ import { readJoinToken } from '../flags/token-flags.ts'
 import { describeIgnoredUnlockKey, readUnlockKeyFileFlag } from '../flags/unlock-key-file.ts'
 import { formatLockedManagerHint, formatNewClusterHint } from '../help/next-steps.ts'
 import { createEventPrinter } from '../output/event-lines.ts'
-import type { CommandName, CommandProfile } from '../profile.ts'
 import { limitYoungGeneration } from './young-generation.ts'
 
 export const managerOptions = toParserOptions(managerFlags)
@@ -48,19 +47,19 @@ function readRootKeyLocationFlags(given: ParsedArguments): ExternalRootKeyLocati
 }
 
 /** Turns the flags into the options of `openManager`, and resolves them as `openManager` does. */
-function readManagerSettings(given: ParsedArguments, command: CommandName): ManagerSettings {
+function readManagerSettings(given: ParsedArguments): ManagerSettings {
   const directory = readStringOption(given, 'data')
   const listen = readStringOption(given, 'listen')
   if (directory === undefined || listen === undefined || given.positionals.length > 0) {
     throw new ClusterError(
       'USAGE',
-      `${describeUsageProblem(given, ['data', 'listen'])}usage: ${command} manager --data DIR --listen HOST:PORT [--advertise HOST:PORT] [--engine etcd ...]; see ${command} help`,
+      `${describeUsageProblem(given, ['data', 'listen'])}usage: leastwise manager --data DIR --listen HOST:PORT [--advertise HOST:PORT] [--engine etcd ...]; see leastwise help`,
     )
   }
   // The addresses are validated first, so that an invalid address is reported before any file is read.
   for (const address of [listen, ...readListOption(given, 'operator-listen')]) parseHostAndPort(address)
   const locking = readUnlockKeyFileFlag(given)
-  const etcd = readEtcdFlags(given, command)
+  const etcd = readEtcdFlags(given)
   const replica = given.options['postgres'] === true ? readPostgresFlags(given) : null
   const anchoring = replica === null ? readRollbackAnchorFlags(given) : null
   const issueFrom = readIssueFromFlag(given)
@@ -116,11 +115,10 @@ function readManagerSettings(given: ParsedArguments, command: CommandName): Mana
 }
 
 /** Runs a manager until it is told to stop. */
-export async function runManager(given: ParsedArguments, profile: CommandProfile): Promise<number> {
-  const { command } = profile
-  const settings = readManagerSettings(given, command)
+export async function runManager(given: ParsedArguments): Promise<number> {
+  const settings = readManagerSettings(given)
   const { directory = '' } = settings
-  using print = createEventPrinter(given.options['json'] === true, profile)
+  using print = createEventPrinter(given.options['json'] === true)
   const stop = new AbortController()
   const halt = (): void => {
     stop.abort()
@@ -131,24 +129,19 @@ export async function runManager(given: ParsedArguments, profile: CommandProfile
   const isNew = settings.replicas === null && !hasClusterState(directory)
   const manager = await startManager({
     ...settings,
-    tokensFor: profile.foundingTokens,
-    onToken: ({ role, token }) => {
-      print({ event: 'join-token', role, token })
-    },
     onEvent: print,
-    command,
     signal: stop.signal,
   }).catch((error: unknown) => {
     // The command was stopped during its start. The manager has a signal of its own, with another reason.
     if (stop.signal.aborted && error instanceof Error && error.name === 'AbortError') return null
     throw error
   })
-  if (manager !== null && profile.givesHints && given.options['json'] !== true) {
+  if (manager !== null && given.options['json'] !== true) {
     if (manager.serving() === null) process.stdout.write(formatLockedManagerHint(directory))
     else if (isNew && settings.join === null) process.stdout.write(formatNewClusterHint(directory))
   }
   const warning = describeIgnoredUnlockKey(given)
-  if (warning !== null) process.stderr.write(`${command}: warning: ${warning}\n`)
+  if (warning !== null) process.stderr.write(`leastwise: warning: ${warning}\n`)
   const failure = (await manager?.ended) ?? null
   if (failure !== null) throw failure
   print({ event: 'stopped' })

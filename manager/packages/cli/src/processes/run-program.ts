@@ -17,7 +17,6 @@ import { runFlags } from '../flags/run-flags.ts'
 import { completeTaskInputFromFlags } from '../flags/work-flags.ts'
 import { formatEventLine } from '../output/event-lines.ts'
 import { createRepetitionCheck } from '../output/repeated-failures.ts'
-import type { CommandProfile } from '../profile.ts'
 
 export const runOptions = toParserOptions(runFlags)
 
@@ -64,18 +63,14 @@ async function readSealingFlags(
 }
 
 /** Runs `leastwise run`. Standard output belongs to the program, so problems go to standard error. */
-export async function runProgramCommand(
-  given: ParsedArguments,
-  profile: CommandProfile,
-  standIns: SignalStandIns,
-): Promise<number> {
+export async function runProgramCommand(given: ParsedArguments, standIns: SignalStandIns): Promise<number> {
   const problem = findUsageProblem(given)
   if (problem !== null)
     throw new ClusterError(
       'USAGE',
-      `${problem}usage: ${profile.command} run --data DIR --join HOST:PORT [OPTION ...] -- PROGRAM [ARGUMENT ...]`,
+      `${problem}usage: leastwise run --data DIR --join HOST:PORT [OPTION ...] -- PROGRAM [ARGUMENT ...]`,
     )
-  const print = (line: string): void => void process.stderr.write(`${profile.command}: ${line}\n`)
+  const print = (line: string): void => void process.stderr.write(`leastwise: ${line}\n`)
   const printError = (error: unknown): void => {
     const { code, message } = toPublicError(error)
     print(escapeToOneLine(`${code}: ${message}`))
@@ -84,7 +79,7 @@ export async function runProgramCommand(
     (flag) => readStringOption(given, flag),
   )
   try {
-    const work = await completeTaskInputFromFlags(readFields(runTask, given, true), given)
+    const work = await completeTaskInputFromFlags(readFields(runTask, given), given)
     const isRepeated = createRepetitionCheck()
     const settings = {
       ...readJoinSettings(runFlags, given, { directory: data, managers: [address] }),
@@ -92,7 +87,7 @@ export async function runProgramCommand(
       leaves: () => given.options['leave-on-stop'] === true,
       announce: (event: NodeAnnouncement) => {
         const { taskId: _, ...facts } = { taskId: '', ...event }
-        if (!isRepeated(event) && isProblem(event)) print(formatEventLine({ at: Date.now(), ...facts }, profile))
+        if (!isRepeated(event) && isProblem(event)) print(formatEventLine({ at: Date.now(), ...facts }))
       },
     }
     const isSealed = settings.readerKey !== undefined

@@ -10,7 +10,6 @@ import { readStandardInput } from '../flags/standard-input.ts'
 import { readUnlockKey } from '../flags/unlock-key.ts'
 import { formatRestoredManagerHint } from '../help/next-steps.ts'
 import { formatRemainingSteps } from '../output/remaining-steps.ts'
-import type { CommandProfile } from '../profile.ts'
 
 export const restoreOptions = toParserOptions(restoreFlags)
 
@@ -20,15 +19,15 @@ const DESTROY_DIRECTORY_HINT =
 const formatRestoredManager = ({ clusterId, nodeId, entries }: Restored): string =>
   `cluster ${clusterId}  node ${nodeId}  up to entry ${entries}`
 
-const formatLostChanges = ({ steps }: Restored, command: string): string =>
-  `All changes since the backup are lost. Check them when the manager runs:\n${formatRemainingSteps(steps, command)}`
+const formatLostChanges = ({ steps }: Restored): string =>
+  `All changes since the backup are lost. Check them when the manager runs:\n${formatRemainingSteps(steps)}`
 
 /** Fills an empty database from a backup, or from the directory of a stopped manager. */
-async function restoreIntoPostgres(given: ParsedArguments, command: string): Promise<Restored> {
+async function restoreIntoPostgres(given: ParsedArguments): Promise<Restored> {
   const [file, ...more] = given.positionals
   const [directory, digest] = [readStringOption(given, 'data'), readStringOption(given, 'digest')]
   if (more.length > 0 || (directory === undefined ? file === undefined : (file ?? digest) !== undefined))
-    throw new ClusterError('USAGE', `usage: ${command} restore --postgres (FILE [--digest HEX] | --data DIR)`)
+    throw new ClusterError('USAGE', 'usage: leastwise restore --postgres (FILE [--digest HEX] | --data DIR)')
   const { log, unlockKey } = readPostgresFlags(given)
   return await restoreManager({
     log,
@@ -40,12 +39,11 @@ async function restoreIntoPostgres(given: ParsedArguments, command: string): Pro
 }
 
 /** Restores a manager from a backup. The unlock key is read from standard input. */
-export async function runRestore(given: ParsedArguments, { command, givesHints }: CommandProfile): Promise<number> {
-  const etcd = readEtcdFlags(given, command)
+export async function runRestore(given: ParsedArguments): Promise<number> {
+  const etcd = readEtcdFlags(given)
   if (given.options['postgres'] === true) {
-    const restored = await restoreIntoPostgres(given, command)
-    const warning =
-      readStringOption(given, 'data') === undefined ? formatLostChanges(restored, command) : DESTROY_DIRECTORY_HINT
+    const restored = await restoreIntoPostgres(given)
+    const warning = readStringOption(given, 'data') === undefined ? formatLostChanges(restored) : DESTROY_DIRECTORY_HINT
     await printAndFlush(
       given.options['json'] === true ? toTerminalSafeJson(restored) : `${formatRestoredManager(restored)}\n${warning}`,
     )
@@ -56,7 +54,7 @@ export async function runRestore(given: ParsedArguments, { command, givesHints }
   if (file === undefined || more.length > 0 || data === undefined)
     throw new ClusterError(
       'USAGE',
-      `${describeUsageProblem(given, ['data'], 1)}usage: ${command} restore FILE --data DIR [--digest HEX] [--engine etcd ...] < UNLOCK-KEY`,
+      `${describeUsageProblem(given, ['data'], 1)}usage: leastwise restore FILE --data DIR [--digest HEX] [--engine etcd ...] < UNLOCK-KEY`,
     )
   const digest = readStringOption(given, 'digest')
   // Refuses a malformed digest before the command asks for the unlock key.
@@ -69,7 +67,7 @@ export async function runRestore(given: ParsedArguments, { command, givesHints }
     ...(digest === undefined ? {} : { digest }),
     ...(etcd === null ? {} : { log: etcdLog(etcd) }),
   })
-  const next = givesHints ? `\n${formatRestoredManagerHint(data)}\n${formatLostChanges(restored, command)}` : ''
+  const next = `\n${formatRestoredManagerHint(data)}\n${formatLostChanges(restored)}`
   await printAndFlush(
     given.options['json'] === true ? toTerminalSafeJson(restored) : `${formatRestoredManager(restored)}${next}`,
   )

@@ -94,12 +94,7 @@ export function createManagerOpener({
     const authority = await openNewClusterAuthority({ ...settings, ...key }, clock.now())
     const memory = await withFirstKeyWrapper(
       settings,
-      async (wrapper) =>
-        await createClusterInMemory(
-          clock.now(),
-          { tokensFor: [], ...(authority === null ? {} : { authority }) },
-          wrapper,
-        ),
+      async (wrapper) => await createClusterInMemory(clock.now(), authority === null ? {} : { authority }, wrapper),
     )
     managers.set(path, memory)
     return memory

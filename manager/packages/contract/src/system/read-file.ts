@@ -84,20 +84,24 @@ export function isFileOpenToOtherUsers(path: string): boolean {
 
 /**
  * Like {@link readLimitedFile}, for a secret. A file that every user of the machine can read or change is refused,
- * unless `warn` is given or the file is on a read-only mount.
+ * unless the file is on a read-only mount.
  */
-export function readSecretFile(path: string, name: string, warn?: (message: string) => void): Uint8Array {
+export function readSecretFile(path: string, name: string): Uint8Array {
   const content = readLimitedFile(path, name)
   if (!isFileOpenToOtherUsers(path) || acceptKeyModeSetByMount(path, name)) return content
-  const message = `every user of this machine can read or change ${name}; run chmod 600 on it (for a secret of Kubernetes set defaultMode: 0400), and replace what is in it if others may have seen it`
-  if (warn === undefined) throw new ClusterError('USAGE', message)
-  warn(message)
-  return content
+  throw new ClusterError(
+    'USAGE',
+    `every user of this machine can read or change ${name}; run chmod 600 on it (for a secret of Kubernetes set defaultMode: 0400), and replace what is in it if others may have seen it`,
+  )
 }
 
-/** Reads a secret's file that has exactly one line. */
-export function readSecretLine(path: string, name: string, warn?: (message: string) => void): string {
-  const [line = '', ...more] = decodeText(readSecretFile(path, name, warn))
+/**
+ * Reads a secret's file that has exactly one line.
+ *
+ * @param read - Reads the file. By default, a file that is open to all users is refused.
+ */
+export function readSecretLine(path: string, name: string, read: typeof readSecretFile = readSecretFile): string {
+  const [line = '', ...more] = decodeText(read(path, name))
     .split(/[\r\n]+/)
     .filter((each) => each.trim() !== '')
   if (more.length === 0) return line.trimEnd()

@@ -1,4 +1,3 @@
-import type { NewTokenAnswer } from '@leastwise/contract'
 import {
   createCsr,
   DEFAULT_LIFETIME_MS,
@@ -9,12 +8,11 @@ import {
   parseNodeId,
 } from '@leastwise/identity/internal'
 import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@leastwise/identity/node/internal'
-import { createId, hashPublicKey, type Role } from '@leastwise/tokens/internal'
+import { createId, hashPublicKey } from '@leastwise/tokens/internal'
 import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import { issuingAuthorityPartsOf, systemCrypto } from '../ca/root/local-issuer.ts'
 import { createRootCa } from '../ca/root/new-root.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import { prepareJoinToken } from '../nodes/create-token.ts'
 import type { NewClusterAuthority, NewRoot } from '../ports/root-signer.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 
@@ -25,8 +23,6 @@ export interface NewCluster {
   readonly identity: ManagerIdentity
   /** The commands that store the cluster in a log. */
   readonly orders: readonly ClusterCommand[]
-  /** One token for each role. The tokens are not stored, so show them now. */
-  readonly tokens: readonly NewTokenAnswer[]
 }
 
 /** Opens the CA for a new cluster, from a root whose key this manager can use. */
@@ -45,14 +41,12 @@ export interface NewClusterOptions {
   /** The CA of the cluster. By default a new root is created. */
   readonly authority?: NewClusterAuthority
   readonly signal?: AbortSignal
-  /** A join token that never expires is created for each of these roles. The default is both roles. */
-  readonly tokensFor?: readonly Role[]
 }
 
-/** Creates the first manager's identity and the first join tokens. */
+/** Creates the first manager's identity and the commands that store the cluster. */
 export async function createNewCluster(
   now: number,
-  { authority, signal, tokensFor = ['worker', 'manager'] }: NewClusterOptions = {},
+  { authority, signal }: NewClusterOptions = {},
 ): Promise<NewCluster> {
   const { root, signing } = authority ?? (await toNewClusterAuthority(await createRootCa(null, { now })))
   const clusterId = parseClusterId(createId(systemRandom))
@@ -66,15 +60,10 @@ export async function createNewCluster(
   )
   const trustBundle = root.certificate
   const certificateChain = formatCertificateChain([certificate, ...signing.intermediates])
-  const bundle = new TextEncoder().encode(trustBundle)
-  const tokens = tokensFor.map((role) =>
-    prepareJoinToken(bundle, { role, ttlMs: null, maxUses: null, overlapMs: null }, now),
-  )
   return {
     clusterId,
     nodeId,
     identity: { privateKey: exportPrivateKey(key), certificateChain, trustBundle },
-    tokens: tokens.map(({ answer }) => answer),
     orders: [
       {
         part: 'authority',
@@ -104,7 +93,6 @@ export async function createNewCluster(
           now,
         },
       },
-      ...tokens.map(({ order }) => order),
     ],
   }
 }

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { resolveDataDirectory, warnOfContainerLayer } from '@leastwise/base/node'
-import { ClusterError, type NewTokenAnswer, syncDirectory } from '@leastwise/contract'
+import { ClusterError, syncDirectory } from '@leastwise/contract'
 import { clearWrapper, openKeyFile } from '@leastwise/identity/node/internal'
 import type { Anchoring, KeyWrapper } from '@leastwise/raftlog/internal'
 import { createLog } from '@leastwise/raftlog/node/internal'
@@ -72,18 +72,14 @@ export interface CreateClusterOptions extends NewClusterOptions {
   readonly wrapper?: KeyWrapper
 }
 
-/**
- * Founds a cluster with a log in the manager's own data directory.
- *
- * @returns the join tokens. The tokens are not stored, so the caller must show them now.
- */
+/** Founds a cluster with a log in the manager's own data directory. */
 export async function createClusterOnDisk(
   dataDirectory: string,
   { now, wrapper = clearWrapper, ...options }: CreateClusterOptions,
-): Promise<readonly NewTokenAnswer[]> {
+): Promise<void> {
   warnOfContainerLayer(dataDirectory)
-  return await createStateDirectory(dataDirectory, async (founding) => {
-    const { clusterId, nodeId, identity, orders, tokens } = await createNewCluster(now, options)
+  await createStateDirectory(dataDirectory, async (founding) => {
+    const { clusterId, nodeId, identity, orders } = await createNewCluster(now, options)
     // The data directory has passed the check of its place. `createLog` would repeat it for a missing folder.
     mkdirSync(join(founding, 'log'), { mode: 0o700 })
     await using file = await openKeyFile(join(founding, 'node.key'))
@@ -99,6 +95,5 @@ export async function createClusterOnDisk(
     const store = await openStore(log)
     await store.commit(() => orders)
     await log.close()
-    return tokens
   })
 }

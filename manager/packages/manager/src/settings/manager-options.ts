@@ -14,8 +14,8 @@ import type { SharedLog } from './shared-log.ts'
 /** Options of {@link openManager}. */
 export interface ManagerOptions<States extends Deciders> {
   /**
-   * The manager's data directory. It is created if it is missing. The directory of a `leastwise-orchestrator` manager
-   * works, too. The option is required unless you give `store`, or `log` is `postgresLog(…)`.
+   * The manager's data directory. It is created if it is missing. The directory of `leastwise manager` works, too.
+   * The option is required unless you give `store`, or `log` is `postgresLog(…)`.
    */
   readonly directory?: string
   /**

@@ -4,7 +4,6 @@ import {
   ClusterError,
   extractCredential,
   type IssueFrom,
-  type NewTokenAnswer,
   parseAddress,
   parseHostAndPort,
   parseManagerUrl,
@@ -13,7 +12,6 @@ import {
 import { parseTrustDomain, type TrustDomain } from '@leastwise/identity/internal'
 import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/internal'
 import { type Anchoring, RaftLogError } from '@leastwise/raftlog/internal'
-import type { Role } from '@leastwise/tokens/internal'
 import type { SuppliedCa } from '../ca/root/new-root.ts'
 import type { ExternalRootKeyLocation } from '../ca/root/root-place.ts'
 import type { SourcesByName } from '../secrets/sources/external-sources.ts'
@@ -55,10 +53,6 @@ interface ParsedManagerSettings {
   readonly trustDomain: TrustDomain | null
   /** The settings for joining a cluster. If null, the first start founds a new cluster. */
   readonly join: ManagerJoinSettings | null
-  /** A new cluster gets a join token that never expires for each of these roles. */
-  readonly tokensFor: readonly Role[]
-  /** Receives the tokens of `tokensFor`, which are not stored. */
-  readonly onToken: (token: NewTokenAnswer) => void
   /**
    * Returns the unlock key, or null to open the manager without one. If the result is `'wait'`, the manager stays
    * locked until an operator supplies the key. The function is called as soon as the manager's stored state exists.
@@ -66,8 +60,6 @@ interface ParsedManagerSettings {
   readonly unlockKey: (isLocked: boolean) => Uint8Array | 'wait' | null
   /** Returns the unlock key with which the first start locks the manager, or null to leave the manager unlocked. */
   readonly firstUnlockKey: () => Uint8Array | null
-  /** The name of the CLI program, for messages that tell the operator what to run. */
-  readonly command: string
   /** Stops the start, or the running manager. */
   readonly signal: AbortSignal
 }
@@ -145,14 +137,11 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
     ...(given.issuer === undefined ? {} : { issuer: parseIssuerUrl(given.issuer) }),
     sources: given.sources ?? {},
     join: parseJoinSettings(managers, token),
-    tokensFor: [],
-    onToken: () => undefined,
     unlockKey: (isLocked) => checkUnlockKeyOption(isLocked, unlockKey),
     firstUnlockKey: () => {
       if (unlockKey === undefined && 'unlockKey' in options) throw unsetUnlockKeyError('openManager')
       return checkUnlockKeyOption(unlockKey !== undefined, unlockKey)
     },
-    command: 'leastwise',
     signal: given.signal ?? new AbortController().signal,
   }
 }

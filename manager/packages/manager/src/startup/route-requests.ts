@@ -20,21 +20,13 @@ export interface ManagerLifecycle {
   readonly isStarting: () => boolean
   readonly open: (unlockKey: Uint8Array) => Promise<void>
   readonly events: EventStream<ManagerAnnouncement>
-  /** The name of the CLI program, for the message that says how to unlock the manager. */
-  readonly command: string
 }
 
 /**
  * Routes the requests of operators. Until the manager is unlocked and has started, it answers only `status`, `events`
  * and `unlock`.
  */
-export function createOperatorRequestRouter({
-  serving,
-  isStarting,
-  open,
-  events,
-  command,
-}: ManagerLifecycle): FindResponder {
+export function createOperatorRequestRouter({ serving, isStarting, open, events }: ManagerLifecycle): FindResponder {
   const status = () => {
     const now = serving()
     const state = isStarting() ? 'starting' : 'locked'
@@ -74,7 +66,7 @@ export function createOperatorRequestRouter({
   )
   const refuse: RequestResponder = () => {
     if (isStarting()) throw new ClusterError('STARTING', 'the manager is starting; try again in a moment')
-    throw new ClusterError('LOCKED', `the manager is locked; give it its unlock key with ${command} unlock`)
+    throw new ClusterError('LOCKED', 'the manager is locked; give it its unlock key with leastwise unlock')
   }
   return (path, caller) => {
     const now = serving()

@@ -163,12 +163,11 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
     if (!hadIdentity) {
       if (join === null) checkMayFoundCluster(settings, directory)
       await checkAddressesAvailable([listen, operatorListen].filter((address) => address !== null))
-      const tokens = await withFirstKeyWrapper(
+      await withFirstKeyWrapper(
         settings,
         async (wrapper) =>
           await createOrJoinCluster(directory, { ...settings, externalCa, rootSigner, signal }, wrapper),
       )
-      tokens.forEach(settings.onToken)
     }
     const unlockKey = settings.unlockKey(await isManagerKeyFileLocked(directory))
     if (unlockKey === 'wait') announce({ event: 'locked', data: directory })
@@ -180,7 +179,6 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
     isStarting: () => isStarting,
     open,
     events,
-    command: settings.command,
   })
 
   let begun: Promise<void> | null = null

@@ -7,8 +7,7 @@ import { openPublisher } from '@leastwise/trust/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { clearWrapper } from '../../../../../packages/identity/src/node/keys/key-file.ts'
 import { tempDir } from '../../../../../test/support/temp-dir.ts'
-import { listOperatorCommands } from '../../../../packages/cli/src/commands/commands.ts'
-import { COMMAND_PROFILES } from '../../../../packages/cli/src/profile.ts'
+import { OPERATOR_COMMANDS } from '../../../../packages/cli/src/commands/commands.ts'
 import { directorySource } from '../../../../packages/manager/src/sources/directory-source.ts'
 import { readRecords } from '../../../cluster/support/audit-records.ts'
 import { BUILDS } from '../../../cluster/support/join-rule-rig.ts'
@@ -140,7 +139,7 @@ describe('a team with ownZoneOnly', { timeout: 60_000 }, () => {
     const names: Record<string, string> = { node: agent.id, secret: 'key', service: 'web', task: task.id }
     const reads =
       /(?: ls|inspect|logs|wait|waiting|versions|explain|radius|receipts|settings|info|bundle|tasks)$|^(?:audit|events|status)$/
-    const commands = listOperatorCommands(COMMAND_PROFILES.leastwise).filter(({ name }) => reads.test(name))
+    const commands = OPERATOR_COMMANDS.filter(({ name }) => reads.test(name))
     expect(commands.length).toBeGreaterThan(24)
     const run = async (...words: string[]) =>
       await operate([...words, '--manager', rig.address, '--identity', team.identity])

@@ -1,6 +1,6 @@
 import { accessSync, constants, realpathSync, statSync } from 'node:fs'
 import { dirname, sep } from 'node:path'
-import { hasStrictFileRules, tightenPermissions, warnOfPermissions } from '@leastwise/base/node'
+import { tightenPermissions, warnOfPermissions } from '@leastwise/base/node'
 import { errorCodeOf } from '../../errors.ts'
 
 const SETGID_BIT = 0o2000
@@ -26,7 +26,6 @@ const isKubernetesProjectedFile = (file: string): boolean =>
  * @param name - What the file is called in the warning.
  */
 export function acceptKeyModeSetByMount(path: string, name: string): boolean {
-  if (hasStrictFileRules()) return false
   const file = realpathSync(path)
   const { mode, uid } = statSync(file)
   if ((mode & OTHERS_WRITE_BIT) !== 0 || (uid !== 0 && uid !== process.geteuid?.())) return false
@@ -42,7 +41,6 @@ export function acceptKeyModeSetByMount(path: string, name: string): boolean {
  * inherit the group of their directory.
  */
 export function restrictKeyPermissionsInVolume(path: string): void {
-  if (hasStrictFileRules()) return
   const file = realpathSync(path)
   const directory = statSync(dirname(file))
   if ((directory.mode & SETGID_BIT) === 0 || statSync(file).gid !== directory.gid) return

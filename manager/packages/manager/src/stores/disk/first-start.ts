@@ -1,4 +1,4 @@
-import { ClusterError, formatAddress, type NewTokenAnswer } from '@leastwise/contract'
+import { ClusterError, formatAddress } from '@leastwise/contract'
 import { DEFAULT_LIFETIME_MS } from '@leastwise/identity/internal'
 import { clearWrapper, type KeyWrapper } from '@leastwise/raftlog/internal'
 import { openExternalCaForNewCluster } from '../../ca/root/external-ca.ts'
@@ -13,7 +13,7 @@ import { EARLIEST_PLAUSIBLE_TIME } from '../../state/last-restore.ts'
 /** The options that say where the cluster's state and its root key will be stored. */
 export interface FirstStartOptions
   extends ExternalRootKeyAccess,
-    Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor' | 'waitForManagerMs'> {}
+    Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'waitForManagerMs'> {}
 
 /**
  * Returns the CA that the options specify for a new cluster. Null means that a new root is created, with its key in the
@@ -58,17 +58,13 @@ export async function withFirstKeyWrapper<Result>(
   return await store(wrapper).finally(wrapper.forget)
 }
 
-/**
- * Founds a cluster, or joins an existing one.
- *
- * @returns the first join tokens of a new cluster.
- */
+/** Founds a cluster, or joins an existing one. */
 export async function createOrJoinCluster(
   directory: string,
   options: FirstStartOptions,
   wrapper: KeyWrapper,
-): Promise<readonly NewTokenAnswer[]> {
-  const { shared, anchoring, join, tokensFor, signal, waitForManagerMs } = options
+): Promise<void> {
+  const { shared, anchoring, join, signal, waitForManagerMs } = options
   if (join !== null) {
     if (shared === null)
       throw new ClusterError('USAGE', 'several managers need a common log in etcd; add --engine etcd and its options')
@@ -80,15 +76,14 @@ export async function createOrJoinCluster(
       waitForManagerMs,
       wrapper,
     })
-    return []
+    return
   }
   const now = requirePlausibleCurrentTime()
   const authority = await openNewClusterAuthority(options, now)
   try {
-    return await (shared?.found ?? createClusterOnDisk)(directory, {
+    await (shared?.found ?? createClusterOnDisk)(directory, {
       now,
       signal,
-      tokensFor,
       wrapper,
       ...(authority === null ? {} : { authority }),
       ...(anchoring === null ? {} : { anchoring }),
