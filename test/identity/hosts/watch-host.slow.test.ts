@@ -136,13 +136,13 @@ describe('identity.watchHostCertificate', () => {
     await expect(watchPairs(own)).rejects.toThrow('needs url or ca')
   })
 
-  it('names the release that a server without the route needs', async () => {
+  it('names what a server without the route lacks', async () => {
     const { me, restart } = await openWorker()
     const url = await serve(me, (_incoming, response) => {
       response.writeHead(403)
       return JSON.stringify({ code: 'ROUTE_UNKNOWN' })
     })
-    await expect(watchPairs(await restart({ url }))).rejects.toThrow('release 0.11 or newer')
+    await expect(watchPairs(await restart({ url }))).rejects.toThrow('the server that has the CA')
   })
 
   it('refuses an answer for another key, and one that is not valid now', async () => {

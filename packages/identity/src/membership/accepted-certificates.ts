@@ -68,22 +68,3 @@ const isInFirstHalf = ({ at, notAfter }: LiveCertificate, now: number): boolean 
  */
 export const renewsTooOften = ({ certificates }: Pick<NodeRecord, 'certificates'>, now: number): boolean =>
   certificates.filter((certificate) => isInFirstHalf(certificate, now)).length >= MAX_LIVE_CERTIFICATES
-
-/**
- * Returns the accepted certificates of a node record, which an earlier release may have written without `accepted`. In
- * that case, all listed certificates of the node's current role are accepted.
- */
-export function acceptedIn(node: NodeRecord): readonly AcceptedCertificate[] {
-  const { accepted = [], serial, notAfter, roleEpoch, certificates } = node
-  if (serial === null || notAfter === null || accepted.some((certificate) => certificate.serial === serial))
-    return accepted
-  // A change of role has emptied the list, so the last certificate is of the former role.
-  if (certificates.length === 0) return [...accepted, { serial, notAfter, roleEpoch: roleEpoch - 1 }]
-  const acceptedSerials = new Set(accepted.map((certificate) => certificate.serial))
-  return [
-    ...accepted,
-    ...certificates
-      .filter((certificate) => !acceptedSerials.has(certificate.serial))
-      .map((certificate) => ({ ...certificate, roleEpoch })),
-  ]
-}

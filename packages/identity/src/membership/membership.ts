@@ -23,15 +23,9 @@ import type { Decider } from '../ports.ts'
 import { evictedNode, knownNode } from './known-node.ts'
 import type { MembershipCommand, MembershipEvent } from './membership-events.ts'
 import { isEvicted, listEvictions, listNodes, type Membership, nodeOf, noMembers } from './membership-state.ts'
-import {
-  completeStoredNode,
-  recordCertificate,
-  renew,
-  useCertificate,
-  withCertificate,
-  withRenewalRequest,
-} from './node-certificates.ts'
+import { recordCertificate, renew, useCertificate, withCertificate, withRenewalRequest } from './node-certificates.ts'
 import type { NodeRecord } from './node-record.ts'
+import { completeStoredNode } from './older-data.ts'
 import { readStoredEvent } from './stored-event.ts'
 
 /**

@@ -10,7 +10,6 @@ import { perRow, valuesOf } from '../collections/sharded-map.ts'
 import { IdentityError } from '../errors.ts'
 import {
   acceptedCertificate,
-  acceptedIn,
   canRenewWith,
   isSameCertificate,
   onlyAccepted,
@@ -145,16 +144,6 @@ export function useCertificate(
   if (!supersedesOthers && !revokesOthers) return []
   const useFields = { inUse: true, ...(exposed ? { exposed } : {}) } as const
   return [{ type: 'certificate-recorded', nodeId, csr, certificate, ...shownBy(shownCertificate), ...useFields }]
-}
-
-/** Completes a node record from a snapshot. Snapshots of earlier releases list only the node's last certificate. */
-export function completeStoredNode(
-  node: Omit<NodeRecord, 'certificates'> & Partial<Pick<NodeRecord, 'certificates'>>,
-): NodeRecord {
-  const { serial, notAfter } = node
-  const certificates = node.certificates ?? (serial === null ? [] : [{ serial, notAfter: notAfter ?? 0 }])
-  const accepted = acceptedIn({ ...node, certificates })
-  return { ...node, certificates, ...(accepted.length === 0 ? {} : { accepted }) }
 }
 
 export function withRenewalRequest(

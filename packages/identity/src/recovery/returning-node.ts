@@ -6,7 +6,7 @@ import { IdentityError } from '../errors.ts'
 import { type EvictionBook, findEviction } from '../eviction/eviction-book.ts'
 import { isEvicted, type Membership, nodeOf } from '../membership/membership-state.ts'
 import type { NodeRecord } from '../membership/node-record.ts'
-import { parseCertificateChain } from '../verifying/chain.ts'
+import { recordedCertificateOf } from '../membership/older-data.ts'
 import type { Recoveries } from './recoveries.ts'
 
 export const superseded = (): IdentityError =>
@@ -42,9 +42,7 @@ export function recoverableNode(membership: Membership, nodeId: string): NodeRec
  * evicted.
  */
 export function lastCertificateOf(node: NodeRecord, serial: string, evictions: EvictionBook | undefined): Certificate {
-  // The record of a CA of release 0.4 has an empty text.
-  const chain = node.certificate ?? ''
-  const leaf = chain === '' ? undefined : parseCertificateChain(chain)[0]
+  const leaf = recordedCertificateOf(node)
   if (leaf === undefined || node.serial !== serial || leaf.serial !== serial) throw superseded()
   if (evictions !== undefined && isRefused(evictions, serial))
     throw new IdentityError('NODE_EVICTED', 'the last certificate of this node was evicted; join again as a new node')

@@ -10,8 +10,8 @@ import type { StoredRecord } from '../stores/store.ts'
 // - name: `journal`, or `journal.NAME`
 // - record: a line `NUMBER ID PART COUNT` with LF, and one of `COUNT` parts of a whole record. `NUMBER` counts the
 //   whole records, and `ID` is random for each attempt. The first attempt that has all its parts counts
-// - announcement: an empty part 0 of 2 that is never finished. It follows the claim of a `remove` or a `lock`, because
-//   release 0.7 waits only for parts
+// - announcement: an empty part 0 of 2 that is never finished. Releases up to 0.16 store it after the claim of a
+//   `remove` or a `lock`
 // - whole record: as for a block, with `NUMBER` as its index. An event is `{ entry }`, or `{ name, snapshot }` in a
 //   snapshot. `entry` and `snapshot` are those of a directory, in base64
 

@@ -48,11 +48,6 @@ export interface PartedStore extends BlockStore {
   readonly isOversized: (record: Uint8Array) => boolean
   /** Stores all further records in parts. */
   readonly useParts: () => void
-  /**
-   * Asks the writers of release 0.7 to wait for the next record. They wait only for an unfinished attempt, so this
-   * stores part 0 of 2, and never the other part. It does nothing unless the block's records are always in parts.
-   */
-  readonly announce: () => Promise<void>
 }
 
 /** Each write draws an id, and a new buffer would cost more than its random bytes. */
@@ -122,12 +117,6 @@ async function appendInParts(
     if (hasChangedPart(attempts.get(attemptId), pieces)) throw refuse('damage')
   }
   return 'given-up'
-}
-
-async function announce(log: PartLog, writerId: string): Promise<void> {
-  if (log.mode.splits !== 'always') return
-  const header = { recordIndex: nextRecordIndex(log), attemptId: newAttemptId(writerId), partNumber: 0, partCount: 2 }
-  await appendToStore(log, { index: nextStoreIndex(log), record: encodePart(log.mode, header) })
 }
 
 interface PartTrim {
@@ -202,6 +191,5 @@ export function storeInParts(store: BlockStore, refuse: RefuseParts, mode: PartM
     trim,
     useParts,
     isOversized: (record) => log.stage === 'unsplit' && record.length > PART_BYTES,
-    announce: () => announce(log, writerId),
   }
 }

@@ -16,8 +16,7 @@ import { parseRecord } from './parse-record.ts'
 // Specification: state file of a block
 // - first line: `leastwise-ca`, `leastwise-secrets` or `leastwise-tokens`, the version, `locked` or `clear`, and the
 //   file key in base64, separated by spaces
-// - version: `1`. A CA writes `2` from its first root rotation, call of `setRole`, or list with an external CA, and for
-//   renewals after a long outage. A routine snapshot has `1` again if it holds none of these
+// - version: `2` for a CA, and otherwise `1`. Releases up to 0.16 also wrote `1` for a CA, with the same form
 // - file key: 32 random bytes, new whenever the file is replaced. If the file is locked, the key is in a box without
 //   associated data. The key of that box is HKDF-SHA-256 of the unlock key, with an empty salt and the info
 //   `leastwise block NAME v1`, with `ca`, `secrets` or `tokens` as `NAME`
@@ -27,7 +26,7 @@ import { parseRecord } from './parse-record.ts'
 // - `close` replaces a file that has several records by one with only record 0
 // - line end: LF. An incomplete last line is an interrupted write, and is ignored
 
-/** For each block, the highest version of the format that this release reads. */
+/** For each block, the version of the format that this release writes. It reads no higher one. */
 export const NEWEST_VERSIONS = { ca: 2, identity: 1, journal: 1, secrets: 1, tokens: 1 } as const
 const HEADER = /^leastwise-([a-z]+) ([1-9][0-9]*) (.*)$/
 const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/

@@ -26,7 +26,14 @@ import {
   warnIfLarge,
   warnOfSnapshot,
 } from './snapshots.ts'
-import { createHeader, decodeStateFile, encodeRecord, encodeStateFile, type FileHeader } from './state-file-codec.ts'
+import {
+  createHeader,
+  decodeStateFile,
+  encodeRecord,
+  encodeStateFile,
+  type FileHeader,
+  NEWEST_VERSIONS,
+} from './state-file-codec.ts'
 import { appendDurably, cutBack, readIfPresent, renewIfUnflushed } from './state-file-io.ts'
 import type { BlockState, SnapshotItem, StateRules } from './state-types.ts'
 
@@ -62,12 +69,6 @@ interface StateFile<State, Event> {
   isInDoubt: boolean
 }
 
-/** Returns the oldest version of the format that can hold these events, so that older releases still open the file. */
-function versionFor<State, Event>(rules: StateRules<State, Event>, events: readonly SnapshotItem<Event>[]): number {
-  const needsVersion2 = events.some((event) => !Buffer.isBuffer(event) && rules.needsVersion2?.(event) === true)
-  return needsVersion2 ? 2 : 1
-}
-
 function publish<State, Event>(file: StateFile<State, Event>, state: State): void {
   file.state = state
   file.changed.notify()
@@ -78,11 +79,9 @@ async function replaceFile<State, Event>(
   file: StateFile<State, Event>,
   events: readonly SnapshotItem<Event>[],
   wrapper: KeyWrapper | null,
-  minVersion = 1,
 ): Promise<void> {
-  const { block, rules } = file
-  const version = Math.max(minVersion, versionFor(rules, events))
-  const header = await createHeader(block, wrapper, version)
+  const { block } = file
+  const header = await createHeader(block, wrapper, NEWEST_VERSIONS[block.name])
   const pieces = await encodeStateFile(header, events)
   const temporaryPath = block.pathOf('state.tmp')
   await rm(temporaryPath, { force: true })
@@ -106,10 +105,9 @@ async function writeSnapshot<State, Event>(
   file: StateFile<State, Event>,
   state: State,
   wrapper = file.block.wrapper(),
-  minVersion = 1,
 ): Promise<void> {
   const snapshot = await listSnapshot(file.rules, state)
-  await replaceFile(file, snapshot, wrapper, minVersion)
+  await replaceFile(file, snapshot, wrapper)
   // The state is published twice. The first call makes the change count at once. The second one forgets what the
   // snapshot leaves out, and computing that state can take several turns of the event loop.
   publish(file, state)
@@ -142,10 +140,8 @@ async function commitGroup<State, Event>(file: StateFile<State, Event>, group: G
   // A change without events still has to remove a failed change from the file.
   const settlesDoubt = file.isInDoubt && !group.onlyReads
   if (events.length === 0 && !settlesDoubt) return
-  const version = versionFor(file.rules, events)
-  if (file.end === null || file.end.header.version < version) {
-    // The snapshot alone may need only version 1. Each further such event would then replace the file again.
-    await writeSnapshot(file, state, file.block.wrapper(), version)
+  if (file.end === null) {
+    await writeSnapshot(file, state)
     return
   }
   const { bytes, dueBytes, snapshotBytes } = await appendRecord(file, file.end, json)

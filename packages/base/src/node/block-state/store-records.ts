@@ -23,10 +23,9 @@ import { createHeader, damaged, decodeHeader, type FileHeader } from './state-fi
 //   tag of the previous record in hex
 // - `id`: a random id of the state, which only `moveBlocks` changes
 // - claim: a record with the further field `claimMs`. While it is the last record, other writers wait for this time at
-//   most. Release 0.7 ignores the field
+//   most
 // - part: Once the store has refused a record for its size, or a record exceeds 128 MiB, each record is stored in
-//   parts, as for a journal. The line of each part then begins with `leastwise-NAME 3 part `, so release 0.7 reports a
-//   later version
+//   parts, as for a journal. The line of each part then begins with `leastwise-NAME 3 part `
 
 const LF = 0x0a
 const LINE_END = /* @__PURE__ */ Uint8Array.of(LF)

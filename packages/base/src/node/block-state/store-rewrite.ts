@@ -22,14 +22,12 @@ const CLAIMS_PER_ATTEMPT = 16
 type ClaimResult = 'done' | 'out-of-claims'
 
 /** Asks all other writers to wait, because a snapshot takes longer than the pause between the writes of a busy one. */
-async function claimNextRecord<State, Event>({ store, writer }: StoreSession<State, Event>): Promise<ClaimResult> {
+async function claimNextRecord<State, Event>({ writer }: StoreSession<State, Event>): Promise<ClaimResult> {
   let lostClaims = 0
   while ((await writer.claim()) === 'overtaken') {
     lostClaims += 1
     if (lostClaims === CLAIMS_PER_ATTEMPT) return 'out-of-claims'
   }
-  // The writers of release 0.7 ignore claims, so they are asked in their own way.
-  await store.announce()
   return 'done'
 }
 

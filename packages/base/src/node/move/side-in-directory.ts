@@ -13,7 +13,6 @@ import { readIfPresent } from '../block-state/state-file-io.ts'
 import { replaceAtomically, syncDirectory } from '../directory/replace-atomically.ts'
 import type { Side } from './side.ts'
 
-/** Release 0.12 reads a record as one string in base64, and a string has less than 512 MiB. */
 // Limit: events of one block that `moveBlocks` takes from or to a directory. Beyond it: `STATE_TOO_LARGE`.
 const MAX_SNAPSHOT_BYTES = 383 * 1024 * 1024
 
@@ -48,7 +47,6 @@ export async function sideInDirectory(block: Block): Promise<Side> {
     // The marker comes before the former content. A target has no content yet.
     mark: async (marker) => await write([encodeMarker(block.name, marker), bytes ?? Buffer.of()]),
     fill: async (events) => {
-      // A move does not interpret the events, so it cannot tell whether an older version would do.
       const header = await createHeader(block, block.wrapper(), NEWEST_VERSIONS[block.name])
       await write(await encodeStateFile(header, events))
     },

@@ -18,7 +18,6 @@ import { isSnapshot, openRecord, type Position, sealEvents, sealSnapshot } from 
 import type { Store, StoredRecord } from '../stores/store.ts'
 import type { Side } from './side.ts'
 
-/** Release 0.12 reads a record as one string, and a string has less than 512 MiB. */
 // Limit: events of one block that `moveBlocks` takes from a store to a store. Beyond it: `STATE_TOO_LARGE`.
 const MAX_SNAPSHOT_BYTES = 511 * 1024 * 1024
 

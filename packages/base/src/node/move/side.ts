@@ -17,7 +17,7 @@ export interface Content {
  * throw. `status` then shows what the other process has written.
  */
 export interface Side {
-  /** The size limit for the JSON of a snapshot. Release 0.12 could not read a larger one. */
+  /** The size limit for the JSON of a snapshot. A move holds the whole snapshot in memory. */
   readonly maxSnapshotBytes: number
   /** What the storage had at the last read or write: a marker, nothing (`empty`), or a state that opens (`live`). */
   readonly status: () => MoveMarker | { readonly kind: 'empty' | 'live' }

@@ -2,13 +2,11 @@
 // and `evictionBook`. `evolveCa` applies one event, and must never refuse it, because it is stored already.
 // `snapshotOfCa` drops the nodes that expired long ago, but never an evicted id.
 //
-// The book holds the evictions that the signed lists still name. An event keeps its stored field names for ever, so
-// some comments say what an older release does with a field.
+// The book holds the evictions that the signed lists still name. An event keeps its stored field names for ever.
 
 import { parseCertificate } from '../../../certificate/certificate.ts'
 import type { ClusterId, NodeId, Role } from '../../../certificate/node-identity.ts'
 import { valuesOf } from '../../../collections/sharded-map.ts'
-import type { Eviction } from '../../../eviction/eviction.ts'
 import {
   type EvictionBook,
   type EvictionEvent,
@@ -25,6 +23,7 @@ import { type AuthorityState, authorityEvents, clusterAuthority } from '../../..
 import type { FoundedAuthority } from '../../../rotation/founded.ts'
 import type { RotationEvent } from '../../../rotation/rotation-messages.ts'
 import { type CaSettings, settingsIn } from './ca-settings.ts'
+import { isNeedless } from './older-data.ts'
 import { addBeyondLimit, lastRequestOf, withEvictedId, withFirstRoot, withRequest } from './stand-ins.ts'
 
 /** A root in PEM, with its key as PKCS #8 in base64. The key is null if it is not stored. */
@@ -42,12 +41,12 @@ export interface ListKey {
 
 /** The times and numbers that the event `counters-raised` stores. The two sequence numbers only rise. */
 interface Counters {
-  /** By how much the clock has been ahead of the trusted time, at least, and since when. Release 0.7 ignores it. */
+  /** By how much the clock has been ahead of the trusted time, at least, and since when. */
   readonly lead: { readonly ms: number; readonly since: number } | null
   /** The sequence number of the eviction list, by which a machine recognizes an old list. */
   readonly listNumber: number
   readonly crlNumber: number
-  /** Until this trusted time, a server that lags may accept a leaked former root. Release 0.9 ignores it. */
+  /** Until this trusted time, a server that lags may accept a leaked former root. */
   readonly exposedUntil?: number | undefined
 }
 
@@ -62,10 +61,7 @@ export interface CertificateIssued {
   /** The summary of the request: the hash of the public key, and the wanted lifetime. */
   readonly request?: string
   readonly chain?: string
-  /**
-   * The token and the time of the node's join. Both count only in the first event of a node. Release 0.8 ignores them,
-   * and its snapshot drops them.
-   */
+  /** The token and the time of the node's join. Both count only in the first event of a node. */
   readonly tokenId?: string
   readonly admittedAt?: number
 }
@@ -141,13 +137,6 @@ export const NO_CA: CaState = /* @__PURE__ */ (() => ({
 
 /** `openCa` refuses a state without a root, so the authority is founded. */
 export const authorityOf = ({ authority }: CaState): FoundedAuthority => authority as FoundedAuthority
-
-/**
- * Whether an eviction is needless, because its certificate had expired already when a renewal evicted it. Release 0.7
- * adds such evictions after an outage. An event with `dropsNeedless` removes them from the book.
- */
-export const isNeedless = ({ reason, at, until }: Eviction): boolean =>
-  reason === 'superseded' && until - EVICTION_MARGIN_MS < at
 
 /** Applies an event of the membership, and evicts the certificates that the event withdraws. */
 function withMembership(state: CaState, event: MembershipEvent, at: number): CaState {
@@ -238,10 +227,6 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
       return withRotationEvent(state, event)
   }
 }
-
-/** Release 0.4 skips unknown events. Without these events it would undo a demotion, or lose a key. */
-export const needsVersion2 = ({ type }: CaEvent): boolean =>
-  type === 'role-changed' || type === 'node-restored' || type === 'next-key-stored' || type === 'list-key-stored'
 
 /** Returns the events that rebuild one node in a snapshot, or none if the CA may forget it. */
 function eventsOfNode(node: NodeRecord, storedTime: number): readonly CaEvent[] {

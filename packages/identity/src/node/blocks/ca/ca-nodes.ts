@@ -4,7 +4,6 @@
 // A node's `roleEpoch` counts its changes of role. The book holds the evictions that the signed lists still name.
 
 import { readField, withoutPrototype } from '@leastwise/base'
-import type { Certificate } from '../../../certificate/certificate.ts'
 import type { NodeId, Role } from '../../../certificate/node-identity.ts'
 import type { Zone } from '../../../certificate/zone.ts'
 import { valuesOf } from '../../../collections/sharded-map.ts'
@@ -52,7 +51,7 @@ const zoneCache = new WeakMap<NodeRecord, Zone | undefined>()
 const mayHaveZone = (chain: string, nodeId: string): boolean =>
   Buffer.from(chain.slice(chain.indexOf('\n'), chain.indexOf('-----END')), 'base64').includes(`${nodeId}.`)
 
-/** Reads the zone from the node's last certificate. A field of an event would be lost in a snapshot of release 0.6. */
+/** Reads the zone from the node's last certificate. No event has a field for it. */
 export function zoneOf(node: NodeRecord): Zone | undefined {
   if (!zoneCache.has(node)) {
     const chain = node.certificate ?? ''
@@ -60,12 +59,6 @@ export function zoneOf(node: NodeRecord): Zone | undefined {
     zoneCache.set(node, leaf && withoutPrototype(certifiedZone(leaf)).zone)
   }
   return zoneCache.get(node)
-}
-
-/** Returns the node's last certificate. Release 0.4 has stored none. */
-export function recordedCertificateOf(node: NodeRecord): Certificate | undefined {
-  const chain = node.certificate ?? ''
-  return chain === '' ? undefined : parseCertificateChain(chain)[0]
 }
 
 /** The CA forgets a node a week after its last certificate has expired. Its id may then join as a new node. */

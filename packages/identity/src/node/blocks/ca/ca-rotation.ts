@@ -40,7 +40,7 @@ export const isExposed = (state: CaState): boolean => authorityOf(state).rotatio
 export const distrustsOldRoot = (state: CaState, { trustedTime }: CaTimes): boolean =>
   isExposed(state) || trustedTime < (state.exposedUntil ?? 0)
 
-/** Marks the rotation as exposed. The flag is in the policy, because a snapshot of release 0.9 keeps that. */
+/** Marks the rotation as exposed. The flag is stored in the rotation's policy. */
 export const markExposed = (at: number): CaEvent => ({
   type: 'rotation-planned',
   policy: { ...DEFAULT_ROTATION_POLICY, isExposed: true },

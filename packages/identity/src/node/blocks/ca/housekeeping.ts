@@ -6,34 +6,21 @@
 // the book then have that earlier time.
 
 import type { BlockState } from '@leastwise/base/node'
-import { evictionBook, evictionsIn, MAX_EVICTIONS } from '../../../eviction/eviction-book.ts'
-import { type CaEvent, type CaState, type CaTimes, evolveCa, isNeedless } from './ca-events.ts'
+import { evictionBook } from '../../../eviction/eviction-book.ts'
+import { type CaEvent, type CaState, type CaTimes, evolveCa } from './ca-events.ts'
 import { decideRotationEnd } from './ca-rotation.ts'
 import { type CaSettings, unstoredSettings } from './ca-settings.ts'
 import { decideShorterLead, decideStoredTime, STORE_TIME_EVERY_MS } from './ca-time.ts'
+import { createNeedlessSearch } from './older-data.ts'
 
 /** Returns the events of one commit, or throws to refuse it. It runs again if another process has written first. */
 export type Decide = (state: CaState, times: CaTimes) => readonly CaEvent[]
 
-/**
- * The book is searched for needless entries whenever it grows by this many. Such an entry revokes a certificate that
- * had already expired.
- */
-const CLEANUP_STEP = MAX_EVICTIONS / 16
-
-/** Returns a decision that drops the needless entries of a large book, such as release 0.7 may have left. */
+/** The event `ended-forgotten` drops the expired entries. With `dropsNeedless`, it drops the needless ones too. */
 function createCleanup(): Decide {
-  // The size of the book when a search last found nothing. It follows a book that shrinks.
-  let sizeAtLastSearch = 0
-  return ({ book }, { trustedTime }) => {
-    sizeAtLastSearch = Math.min(sizeAtLastSearch, book.size)
-    if (book.size < sizeAtLastSearch + CLEANUP_STEP) return []
-    // The event `ended-forgotten` drops the expired entries. With `dropsNeedless`, it drops the needless ones too.
-    for (const eviction of evictionsIn(book))
-      if (isNeedless(eviction)) return [{ type: 'ended-forgotten', now: trustedTime, dropsNeedless: true }]
-    sizeAtLastSearch = book.size
-    return []
-  }
+  const hasNeedless = createNeedlessSearch()
+  return ({ book }, { trustedTime }) =>
+    hasNeedless(book) ? [{ type: 'ended-forgotten', now: trustedTime, dropsNeedless: true }] : []
 }
 
 interface KeptSettings {

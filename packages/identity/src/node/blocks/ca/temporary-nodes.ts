@@ -1,6 +1,6 @@
 // A temporary node is a machine that may disappear without notice, such as a CI job. It gets short certificates. This
 // file decides when it has expired, so that `openSecrets` can release its grants without an eviction.
-// The zone makes a node temporary. It is in each certificate, so neither a restore nor an older release loses it.
+// The zone makes a node temporary. It is in each certificate, so a restore does not lose it.
 
 import type { ListWatch } from '@leastwise/base/node'
 import type { NodeId } from '../../../certificate/node-identity.ts'
