@@ -7,6 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Clock, errorCodeOf } from '@leastwise/base'
 import { IDENTITY_LINK, type IdentityLink } from '@leastwise/base/node'
 import type { ReceivedTask, receiveSecrets } from '@leastwise/secrets/node'
+import { mockIdentityLink } from '../../secrets/node/mock-links.ts'
 
 export const NODE_ID = 'n1'
 export type Message = Readonly<Record<string, unknown>>
@@ -35,11 +36,11 @@ export class SteppedWorker {
   #response: string | null = null
 
   async start(receive: typeof receiveSecrets): Promise<this> {
-    const link: Partial<IdentityLink> = {
+    const link = mockIdentityLink({
       directory: undefined,
       askSecrets: async (message) => await this.#send({ ...message }),
       countEvictedServers: () => this.evictedServers,
-    }
+    })
     const identity = {
       [IDENTITY_LINK]: link,
       nodeId: NODE_ID,

@@ -21,7 +21,7 @@ import { proveTmpfs } from '../../../packages/secrets/src/node/tmpfs/prove-tmpfs
 import { swapActive } from '../../../packages/secrets/src/node/tmpfs/swap.ts'
 import { openTmpfsMount } from '../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { overwrite, wiping } from '../../../packages/secrets/src/node/tmpfs/wipe-directory.ts'
-import { createWorkerTasks } from '../../../packages/secrets/src/node/worker/worker-tasks.ts'
+import { createWorkerTasks, holdWorkerRoot } from '../../../packages/secrets/src/node/worker/worker-tasks.ts'
 import { MAX_REFERENCES } from '../../../packages/secrets/src/reference.ts'
 import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -122,7 +122,7 @@ describe('a directory for secrets', requires('tmpfs'), () => {
     await expect(holdProcessRoot({ tmpfs, reach: 'owner' })).rejects.toThrow('run this on Linux')
   })
 
-  it('stays if its files cannot be wiped, and the end of its tasks reports that', async () => {
+  it('is wiped as a whole if the files of a task cannot be, and the end of its tasks reports that', async () => {
     const tmpfs = freshDirectory()
     const run = vi.fn<(task: { readonly directory: string }) => Promise<never>>(() => new Promise(() => undefined))
     const runs = createWorkerTasks(
@@ -132,7 +132,7 @@ describe('a directory for secrets', requires('tmpfs'), () => {
         ...{
           draining: new AbortController().signal,
           send: undefined,
-          root: undefined,
+          root: await holdWorkerRoot({ tmpfs }),
           home: undefined,
           report: () => undefined,
           reportRequest: () => undefined,
@@ -148,9 +148,8 @@ describe('a directory for secrets', requires('tmpfs'), () => {
     })
     const restore = mockFs('renameSync', /./, failWith('EBUSY'))
     await expect(runs.close()).rejects.toThrowCode('MOUNT_FAILED')
-    expect(existsSync(run.mock.calls[0]![0].directory)).toBe(true)
+    expect(existsSync(run.mock.calls[0]![0].directory)).toBe(false)
     restore()
-    await runs.close()
     expect(readdirSync(tmpfs)).toEqual([])
   })
 })

@@ -18,6 +18,7 @@ import { decodeAnswer } from '../../../packages/secrets/src/node/protocol/answer
 import { closedAtEnd } from '../../identity/blocks/support.ts'
 import { testStore } from '../../support/test-store.ts'
 import { until } from '../../support/until.ts'
+import { mockIdentityLink } from './mock-links.ts'
 
 let count = 0
 const newNodeId = (): string => String((count += 1)).padStart(25, 'n')
@@ -104,7 +105,7 @@ export async function openLinkedPair(directory?: string) {
   const open = async () => closedAtEnd(await openSecrets({ store: table.store, unlockKey, ca }))
   const deliver: Send = async (message, signal) => await linkOf(net.secrets).answer('n', { ...message }, signal)
   const net = { secrets: await open(), send: deliver }
-  const link: Partial<IdentityLink> = { directory, askSecrets: async (...given) => await net.send(...given) }
+  const link = mockIdentityLink({ directory, askSecrets: async (...given) => await net.send(...given) })
   const identity = {
     ...{ nodeId: 'n', isEvicted: false, [IDENTITY_LINK]: link },
     clientOptions: () => ({ agent: globalAgent }),

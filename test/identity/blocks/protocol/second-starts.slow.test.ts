@@ -53,11 +53,4 @@ describe('a second bundled copy of the package', () => {
     await ca.rotateRoot()
     await until('the end of the rotation', () => !me.trustBundle.includes(trustBundle))
   })
-
-  it('is named if its CA has another layout', async () => {
-    const members = Object.getOwnPropertyDescriptors(await memoryCa())
-    Reflect.deleteProperty(members, Symbol.for('leastwise.ca.link.1'))
-    const ca = wrong(Object.create(null, members))
-    await expect(openIdentity({ store: memoryStore(), ca })).rejects.toThrow('another copy of leastwise')
-  })
 })

@@ -60,7 +60,6 @@ describe('a task without secrets', () => {
       isolation: withoutIsolation(undefined),
       clock: createManualClock(),
       stopGraceMs: 0,
-      signalsChildren: true,
       draining: new AbortController().signal,
       stopped: new AbortController().signal,
     })

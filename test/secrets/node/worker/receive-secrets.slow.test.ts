@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, rmSync, statfsSync, statSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, rmSync, statfsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { openCa } from '@leastwise/identity/node'
 import { createManualClock, openSecrets, type ReceiveSecretsOptions, receiveSecrets } from '@leastwise/secrets/node'
@@ -179,6 +179,7 @@ describe('receiveSecrets', () => {
         ? await new Promise<never>(() => undefined)
         : Buffer.from(await secrets.assignments(identity))
     const { errors } = startReceiver({ identity, ask, clock })
+    await until('the first call', () => signals.length > 0)
     await clock.advance(30_000)
     expect([signals[0]?.aborted, errors]).toMatchObject([true, [{ name: 'TimeoutError', code: 'MANAGER_UNREACHABLE' }]])
     expect(errors[0]?.message).toContain('ask has had no answer')
@@ -225,7 +226,13 @@ describe('receiveSecrets', () => {
     const onError = (error: Error & { code?: string }, taskId?: string) =>
       void seen.add(`${taskId} ${error.code ?? error.message}`)
     await (await setUp({ onError, run: async () => await Promise.reject(new Error('exit 1')) })).grant('a')
-    await (await setUp({ onError, tmpfs: '/dev/shm/missing/too' })).grant('b')
+    const tmpfs = mkdtempSync('/dev/shm/leastwise-test-')
+    const worker = await setUp({ onError, tmpfs })
+    await worker.grant('first').then(async () => await worker.started(0))
+    await worker.secrets.release('first')
+    await until('the wipe', () => !existsSync(worker.runs[0]!.directory))
+    rmSync(tmpfs, { recursive: true })
+    await worker.grant('b')
     await until('both errors', () => seen.size === 2)
     expect([...seen].sort()).toEqual(['a exit 1', 'b MOUNT_FAILED'])
   })

@@ -23,6 +23,10 @@ const [app, tmpfs, mark] = process.argv.slice(2)
 const ca = { clusterId: 'c', node: async () => ({}), evictions: async () => '' }
 const secrets = await openSecrets({ store: memoryStore(), unlockKey: generateUnlockKey(), ca })
 const link = {
+  version: 1,
+  credentials: () => '',
+  confirmList: () => {},
+  renewIfDueSoon: async () => {},
   directory: app + '/identity',
   askSecrets: (...given) => secrets[Symbol.for('leastwise.secrets.link')].answer('n', ...given),
 }

@@ -10,7 +10,7 @@ type Task = Pick<TaskEnd, 'nodeId' | 'taskId'>
 /** The end of a task whose node is evicted or gone, and so can report no outcome. */
 export const orphaned = (task: Task): TaskEnd => ({ event: 'task-ended', ...task, state: 'orphaned', exitCode: null })
 
-/** Reads one of a worker's `exitCodes`. A worker of release 0.8 sends none, and that is no success. */
+/** Reads one of a worker's `exitCodes`. A missing one is no success. */
 export function endedWith(task: Task, code: unknown): TaskEnd {
   const exitCode = typeof code === 'number' && Number.isSafeInteger(code) ? code : null
   // A valid code is a whole number, or null for a task that has failed without one.

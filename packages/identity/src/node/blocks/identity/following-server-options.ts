@@ -61,7 +61,7 @@ export function followingServerOptions(hot: HotTls, chains: ClientChains): Follo
   return {
     create: (anonymous) => ({
       ...hot.serverOptions(['http/1.1']),
-      // TLS itself refuses a stranger, also at a server that is never recognized.
+      // TLS itself refuses an unauthenticated client, also at a server that is never recognized.
       rejectUnauthorized: !anonymous,
       sessionIdContext: anonymous ? anonymousMarker : membersMarker,
       SNICallback(this: object | undefined, _name, done) {

@@ -25,7 +25,7 @@ export function createIdentityServers(parts: ServerParts): Pick<Identity, 'serve
   const { hot, servers, hasCa, checkOpen } = parts
   const tlsOptionsFor = (call: string, options: OwnServerOptions): TlsOptions => {
     checkOpen()
-    // A server with the CA must take strangers, because a joining machine has no certificate.
+    // A server with the CA must take unauthenticated clients, because a joining machine has no certificate.
     const { anonymous = hasCa } = readOptions(call, options, OWN_SERVER_RULES)
     return servers.create(anonymous)
   }

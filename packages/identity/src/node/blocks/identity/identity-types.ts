@@ -149,7 +149,7 @@ export interface Identity extends BlockMethods, IdentityClients {
    * Returns options for `createServer` of `node:https`, where {@link OpenIdentity.serveHttps} does not fit. After a
    * renewal, the server uses the new certificate automatically.
    *
-   * If the identity was opened without `ca`, the server refuses the connections of strangers and of evicted nodes. With
+   * If the identity was opened without `ca`, the server refuses unauthenticated clients and evicted nodes. With
    * `ca` or `anonymous`, it accepts each client, so call {@link Identity.peerOf} for each request that needs a node. Only
    * `peerOf` checks the role and the zone, and refuses a client while the eviction list is stale.
    */
