@@ -57,12 +57,16 @@ describe('the agent of forwardProxyFor', () => {
   async function statusThrough(proxyStatus: number): Promise<number | undefined> {
     const [{ origin }, proxy] = [await serve(sayHello), await startForwardProxy(proxyStatus)]
     setProxyVariables({ HTTPS_PROXY: proxy.host })
-    const { agent, targetOptions } = (await forwardProxyFor(origin, signal))!
-    const [response] = (await once(get(origin, { agent, ...targetOptions, ca }), 'response')) as [IncomingMessage]
+    const { agent } = (await forwardProxyFor(origin, signal))!
+    const [response] = (await once(get(origin, { agent, ca }), 'response')) as [IncomingMessage]
     return response.resume().statusCode
   }
 
-  it.each([200, 407])('gives a response if the proxy answers CONNECT with %i', async (status) => {
-    expect(await statusThrough(status)).toBe(status)
+  it('gives the response of the server if the proxy opens the connection', async () => {
+    expect(await statusThrough(200)).toBe(200)
+  })
+
+  it('fails the request with the status of a proxy that refuses', async () => {
+    await expect(statusThrough(407)).rejects.toMatchObject({ code: 'PROXY_STATUS_407', status: 407 })
   })
 })

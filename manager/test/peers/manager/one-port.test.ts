@@ -90,7 +90,7 @@ describePeer('a manager behind nginx with TLS', needs('nginx', 'tinyproxy', 'ope
   it('is reached through a CONNECT proxy by a client that is slower than the TLS handshake of nginx', async () => {
     const { origin, useProxy } = await startDeployment()
     useProxy(LOGIN)
-    const { agent, targetOptions } = (await forwardProxyFor(origin, new AbortController().signal))!
+    const { agent } = (await forwardProxyFor(origin, new AbortController().signal))!
     const slow = agent as unknown as { connect: (...given: unknown[]) => Promise<unknown> }
     const connect = slow.connect.bind(slow)
     slow.connect = async (...given) => {
@@ -98,7 +98,7 @@ describePeer('a manager behind nginx with TLS', needs('nginx', 'tinyproxy', 'ope
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200)
       return socket
     }
-    const request = get(`${origin}/plain`, { agent, ...targetOptions, rejectUnauthorized: false })
+    const request = get(`${origin}/plain`, { agent, rejectUnauthorized: false })
     const [response] = (await once(request, 'response')) as [IncomingMessage]
     expect(response.resume().statusCode).toBe(426)
   })

@@ -1,5 +1,6 @@
 import type { Duplex } from 'node:stream'
 import { copyArgument, USER_AGENT_HEADER } from '@leastwise/base'
+import { ProxyRefusal } from '@leastwise/base/node'
 import { patientConnect } from '@leastwise/identity/node/internal'
 import { checkManagerUrl } from '../../client/address.ts'
 import { TunnelError } from '../../errors.ts'
@@ -34,14 +35,11 @@ async function connectWebSocket(
   tunnel.once('close', abort)
   const [{ WebSocket }, proxy] = await Promise.all([import('ws'), forwardProxyFor(url, opening.signal)])
   if (tunnel.destroyed) return
-  proxy?.agent.once('proxyRefused', (status: number) => {
-    tunnel.destroy(proxyRefusedError(url, proxy.host, status))
-  })
   let hasUpgraded = false
   const socket = new WebSocket(url, subprotocol, {
     ...WEBSOCKET_OPTIONS,
     ...patientConnect,
-    ...(proxy === null ? {} : { agent: proxy.agent, ...proxy.targetOptions }),
+    ...(proxy === null ? {} : { agent: proxy.agent }),
     ...(ca === undefined ? {} : { ca: [ca].flat().map((pem) => Buffer.from(pem)) }),
     ...(rejectUnauthorized === undefined ? {} : { rejectUnauthorized }),
     headers: USER_AGENT_HEADER,
@@ -55,7 +53,10 @@ async function connectWebSocket(
     socket.terminate()
   })
   const fail = (error: Error): void => {
-    tunnel.destroy(hasUpgraded ? notAManagerError(url) : connectionFailedError(url, proxy?.host ?? null, error))
+    if (hasUpgraded) tunnel.destroy(notAManagerError(url))
+    else if (proxy !== null && error instanceof ProxyRefusal)
+      tunnel.destroy(proxyRefusedError(url, proxy.host, error.status))
+    else tunnel.destroy(connectionFailedError(url, proxy?.host ?? null, error))
   }
   socket.on('error', fail)
   socket.once('unexpected-response', (_request, response) => tunnel.destroy(upgradeRefusedError(url, response)))

@@ -1,7 +1,7 @@
 import type { Agent, ClientRequestArgs } from 'node:http'
-import { Duplex } from 'node:stream'
+import type { Duplex } from 'node:stream'
 import type { ConnectionOptions } from 'node:tls'
-import { findProxy, httpModuleFor, openProxyTunnel, ProxyRefusal, startTlsInTunnel } from '@leastwise/base/node'
+import { findProxy, httpModuleFor, openProxyTunnel, startTlsInTunnel } from '@leastwise/base/node'
 import { TunnelError } from '../../errors.ts'
 
 /** The forward proxy that the environment names for a URL. */
@@ -17,8 +17,6 @@ export interface ForwardProxy {
   /** Host and port, without credentials. */
   readonly host: string
   readonly agent: Agent
-  /** Each request through `agent` needs these options. */
-  readonly targetOptions: object
 }
 
 const unusableProxyError = (): TunnelError =>
@@ -38,16 +36,9 @@ export async function findForwardProxy(url: string): Promise<ForwardProxyAddress
   return await Promise.resolve(proxy)
 }
 
-/** A stream that gives a request the proxy's status as its response. The request itself is sent nowhere. */
-function replayRefusal({ status }: ProxyRefusal): Duplex {
-  const stream = new Duplex({ read: () => undefined, write: (_chunk, _encoding, done) => done() })
-  stream.push(`HTTP/1.1 ${status} \r\nConnection: close\r\nContent-Length: 0\r\n\r\n`)
-  return Object.assign(stream, { setTimeout: () => stream })
-}
-
 /**
  * Like {@link findForwardProxy}, with an agent for `node:http` and `node:https`. If the proxy refuses the connection,
- * the request gets the proxy's status as its response.
+ * the request fails with an error that has the proxy's `status`.
  *
  * @param signal - Closes the connection to the proxy.
  */
@@ -64,14 +55,9 @@ export async function forwardProxyFor(url: string, signal: AbortSignal): Promise
     createConnection: (options: ClientRequestArgs, done: (error: unknown, socket?: Duplex) => void): undefined => {
       agent.connect(options).then(
         (socket) => done(null, socket),
-        (error: unknown) => {
-          if (error instanceof ProxyRefusal) {
-            agent.emit('proxyRefused', error.status)
-            done(null, replayRefusal(error))
-          } else done(error)
-        },
+        (error: unknown) => done(error),
       )
     },
   })
-  return { host: new URL(proxy.origin).host, agent, targetOptions: {} }
+  return { host: new URL(proxy.origin).host, agent }
 }
