@@ -42,9 +42,7 @@ it.each([
   await expect(identity.verifyCsr({ ...first, ...fields })).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
 })
 
-it('verifyCsr accepts a proxy of DER, but no object that states a class of its own', async () => {
-  const proxy = new Proxy(first.der, { get: (bytes, name): unknown => Reflect.get(bytes, name) })
-  await expect(identity.verifyCsr(proxy)).resolves.toBeUndefined()
+it('verifyCsr accepts no object that states a class of its own', async () => {
   const forged: object = falseBuffer(first.der, other.der)
   Object.assign(forged, { constructor: { prototype: Object.getPrototypeOf(forged) as object } })
   await expect(identity.verifyCsr(forged as never)).rejects.toThrow(TypeError)

@@ -162,42 +162,8 @@ it('a journal keeps its first state if the host reuses the object initial', asyn
   expect(journal.state).toEqual({ names: ['first', 'second'] })
 })
 
-describe('a proxy with members that it does not list', () => {
-  const over = <Own extends object, Rest extends object>(own: Own, rest: Rest) =>
-    new Proxy(own, { get: (_, key): unknown => Reflect.get(key in own ? own : rest, key) }) as Own & Rest
-
-  it('works as a store', async () => {
-    const store = over({ tenant: 'shop' }, memoryStore())
-    await using journal = await openJournal({ store, initial: 0, evolve: (sum: number, one: number) => sum + one })
-    await journal.append(2)
-    expect(journal.state).toBe(2)
-  })
-
-  it('gives its default unlock key', async () => {
-    const store = memoryStore()
-    await (await node.openCa(over({ store }, { unlockKey: node.generateUnlockKey() }))).close()
-    await expect(node.openCa({ store })).rejects.toThrowCode('KEY_FILE_LOCKED')
-  })
-
-  it('can be reused as a grant', async () => {
-    await using signer = await node.openCa({ store: memoryStore() })
-    const grant = over({ nodeId: cluster.newId(), role: 'worker' as const }, {})
-    const signing = signer.sign(worker.csr.pem, grant)
-    Object.assign(grant, { zone: 'pay' })
-    expect(identity.parseCertificate(await signing).dnsNames.join()).not.toContain('pay.')
-  })
-})
-
-it.each([
-  ['another realm', runInNewContext('Uint8Array.of(1, 2)') as Uint8Array],
-  ['the proxy of a sandbox', new Proxy<Uint8Array>(Uint8Array.of(1, 2), { get: forward })],
-])('a store takes bytes from %s', async (_what, bytes) => {
+it('a store takes bytes from another realm', async () => {
   const store = memoryStore()
-  await store.append('ca', 0, bytes)
+  await store.append('ca', 0, runInNewContext('Uint8Array.of(1, 2)') as Uint8Array)
   expect([...(await store.read('ca', 0))[0]!.record]).toEqual([1, 2])
 })
-
-function forward(target: object, key: PropertyKey): unknown {
-  const member: unknown = Reflect.get(target, key)
-  return typeof member === 'function' && key !== 'constructor' ? member.bind(target) : member
-}

@@ -16,18 +16,12 @@ export const isPromise = (value: unknown): value is Promise<unknown> =>
 export const isThenable = (value: unknown): value is PromiseLike<unknown> =>
   typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 
-/** This holds for a sandbox's proxy of an instance. A message can inherit only from an instance, not from its class. */
-const isOfClass = (value: object): boolean =>
-  typeof value.constructor === 'function' && value.constructor.prototype === Object.getPrototypeOf(value)
-
 /**
  * Like `instanceof Uint8Array`, for every realm. A `Buffer` is a `Uint8Array`. An object that only inherits from one is
  * not: a message with the key `__proto__` can be such an object, and show different bytes to different readers.
  */
 export const isBytes = (value: unknown): value is Uint8Array =>
-  ArrayBuffer.isView(value)
-    ? value instanceof Uint8Array || tagOf(value) === 'Uint8Array'
-    : value instanceof Uint8Array && isOfClass(value)
+  ArrayBuffer.isView(value) && (value instanceof Uint8Array || tagOf(value) === 'Uint8Array')
 
 /** An object can inherit the tag. With a `length`, `new Uint8Array` would then read its fields as bytes. */
 export const isArrayBuffer = (value: unknown): value is ArrayBuffer =>

@@ -50,9 +50,6 @@ test('options of a class keep their private state, also in the copy of a copy', 
     get calls(): number {
       return this.#calls
     }
-    get broken(): never {
-      throw new Error('not loaded')
-    }
     count(): void {
       this.#calls += 1
     }
@@ -61,7 +58,6 @@ test('options of a class keep their private state, also in the copy of a copy', 
   const copy = copyArgument(copyArgument(given))
   copy.count()
   expect([given.calls, copy.calls, copy instanceof Options]).toEqual([1, 0, true])
-  expect(() => copy.broken).toThrow('not loaded')
   expect(copyData(given)).toBe(given)
 })
 
@@ -79,12 +75,6 @@ test('cycles, deep nesting, __proto__ and other realms are copied', () => {
   const copy = copyData(given)
   expect(Object.keys(copy)).toEqual(Object.keys(given))
   expect([copy['role'], copy['self'] === copy, copy['foreign'] === given['foreign']]).toEqual([undefined, true, false])
-})
-
-test('a proxy that forwards to a store stays, and an empty object is copied', () => {
-  const given = { store: new Proxy({}, { get: (_, name) => (name === 'read' ? () => [] : undefined) }), labels: {} }
-  const copy = copyArgument(given)
-  expect([copy.store === given.store, copy.labels === given.labels]).toEqual([true, false])
 })
 
 test("a wipe reaches each copied key, and none of the host's", () => {

@@ -1,53 +1,22 @@
 // An application may change its objects as soon as a call has returned its promise. So a call copies what it reads
 // later, and what it returns of its own state. Nothing is frozen, and nothing is refused: the call checks the copy.
+//
+// `structuredClone` does not serve here. It refuses functions, and it copies the whole pool behind a small `Buffer`,
+// with other keys that no wipe would reach.
 
-import { isBytes, plainClassOf, tagOf } from '../realms.ts'
+import { isBytes, isThenable, plainClassOf, tagOf } from '../realms.ts'
 
 type Fields = Record<PropertyKey, unknown>
 type Copier = (value: unknown) => unknown
 
 /** Copies bytes into memory of their own. A `Buffer` stays a `Buffer`. Any other value is returned as it is. */
 export const copyBytes = <Value>(value: Value): Value =>
-  isBytes(value)
-    ? ((ArrayBuffer.isView(value) ? Uint8Array.prototype.slice.call(value) : new Uint8Array(value)) as Value)
-    : value
+  isBytes(value) ? (Uint8Array.prototype.slice.call(value) as Value) : value
 
 /** The object and its prototypes, without `Object.prototype`. */
 export function layersOf(value: object): readonly object[] {
   const parent = Object.getPrototypeOf(value) as object | null
   return parent === null || plainClassOf(value) === 'Object' ? [value] : [value, ...layersOf(parent)]
-}
-
-/** A proxy around an empty object forwards to something that no copy can list. Only a clone shows that it is one. */
-function isForwarder(value: object): boolean {
-  try {
-    if (Object.keys(value).length === 0 && Reflect.ownKeys(value).length === 0)
-      (globalThis as { structuredClone?: Copier }).structuredClone?.(value)
-    return false
-  } catch {
-    return true
-  }
-}
-
-interface Runtime {
-  process?: { getBuiltinModule?: (name: string) => { isProxy?: Copier } | undefined }
-}
-let types: { isProxy?: Copier } | undefined
-
-/** Returns undefined if the runtime cannot tell. */
-function isProxy(value: object): unknown {
-  types ??= (globalThis as Runtime).process?.getBuiltinModule?.('node:util/types') ?? {}
-  return types.isProxy?.(value)
-}
-
-/** A proxy may have members that it does not list, such as defaults or the methods of a lazy client. */
-function withUnlisted(copy: object, source: Fields): object {
-  if (isProxy(source) !== true) return copy
-  const isUnlisted = (key: PropertyKey): boolean => !(key in copy || Object.hasOwn(source, key))
-  return new Proxy(copy, {
-    has: (_, key) => key in (isUnlisted(key) ? source : copy),
-    get: (_, key, self: object) => (isUnlisted(key) ? withOwner(source[key], source, self) : (copy as Fields)[key]),
-  })
 }
 
 /** Whether the object is a port or an instance of a class. Its state may be hidden, so it has no true copy. */
@@ -65,6 +34,7 @@ function withOwner(member: unknown, source: object, copy: object): unknown {
   })
 }
 
+/** @param isLive - Whether a getter of the copy calls the getter of the source. Otherwise it is read once. */
 function copyFields(
   source: Fields,
   copy: Fields,
@@ -81,22 +51,16 @@ function copyFields(
       const target = layer === source ? copy : inherited
       if (layer !== source && (key === 'constructor' || Object.hasOwn(target, key))) continue
       const field = Object.getOwnPropertyDescriptor(layer, key) ?? {}
-      const isAssignable = field.enumerable === true && !(key in target)
-      // Most fields are plain, and each command of a journal has several.
-      if (isAssignable && 'value' in field && typeof field.value !== 'object' && typeof field.value !== 'function') {
-        target[key] = source[key]
+      const enumerable = field.enumerable === true
+      const isShared = shared.includes(key)
+      if (!('value' in field) && (isLive || isShared || key === 'now')) {
+        Object.defineProperty(target, key, { get: () => source[key], enumerable, configurable: true })
         continue
       }
-      const isShared = (key === 'now' && !('value' in field)) || shared.includes(key)
-      let content: PropertyDescriptor = { get: () => source[key] }
-      try {
-        if (!(isShared || isLive) || 'value' in field)
-          content = { value: isShared ? source[key] : withOwner(copyOf(source[key]), source, copy), writable: true }
-      } catch {
-        // A getter that throws fails only the call that reads it.
-      }
-      if (isAssignable && 'value' in content) target[key] = content.value
-      else Object.defineProperty(target, key, { ...content, enumerable: field.enumerable === true, configurable: true })
+      const value = isShared ? source[key] : withOwner(copyOf(source[key]), source, copy)
+      // An assignment is faster, but it would call an inherited setter, such as that of `__proto__`.
+      if (enumerable && !(key in target)) target[key] = value
+      else Object.defineProperty(target, key, { value, enumerable, writable: true, configurable: true })
     }
 }
 
@@ -110,8 +74,8 @@ function startCopy(value: object, isArgument: boolean): object {
   if (type === 'Map') return new Map()
   if (type === 'Set') return new Set()
   if (tag === 'ArrayBuffer') return (value as ArrayBuffer).slice(0)
-  if (tag !== 'Object' || (!isArgument && hasMethods(value)) || isForwarder(value)) return value
-  return withUnlisted(Object.create(Object.getPrototypeOf(value) as object | null) as object, value as Fields)
+  if (tag !== 'Object' || (!isArgument && hasMethods(value)) || isThenable(value)) return value
+  return Object.create(Object.getPrototypeOf(value) as object | null) as object
 }
 
 /**
