@@ -144,6 +144,7 @@ const CASES: readonly (readonly [string, () => unknown, string])[] = [
     () => identity.renewalDelay(wrong({ notBefore: new Date(0), notAfter: new Date(now) }), now, 0),
     'notBefore',
   ],
+  ['no signal for a schedule', () => identity.createSchedule().earlier(wrong({})), 'schedule.earlier: signal'],
   ['no zone', () => identity.parseZone(wrong(undefined)), 'zone'],
   ['a list as a node id', () => identity.parseNodeId(wrong([nodeId])), 'node id'],
   ['a buffer as a cluster id', () => identity.parseClusterId(wrong(Buffer.from(clusterId))), 'cluster id'],

@@ -43,7 +43,11 @@ const calls: readonly Call[] = [
     [{ ...sum, directory: Buffer.from('data') }],
     /^openJournal: directory must be the path of a directory, but is a Uint8Array/,
   ],
-  [openJournal, [{ ...sum, directory: 'a\0b' }], /^openJournal: directory must be the path of a directory/],
+  [
+    openJournal,
+    [{ ...sum, directory: 'a\0b' }],
+    /^openJournal: directory must be the path of a directory, but is a string with a NUL character/,
+  ],
   [openJournal, [{ ...sum, evolve: 'sum' }], /^openJournal: evolve must be a function, but is a string/],
   [openJournal, [{ ...sum, initial: Promise.resolve(0) }], /^openJournal: initial: Promise cannot be kept/],
   [

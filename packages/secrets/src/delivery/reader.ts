@@ -1,6 +1,8 @@
+import { readOptions } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 import { toIdSet } from '../limits.ts'
 import type { SecretReader } from '../ports.ts'
+import { SIGNAL_OPTIONS } from './place-options.ts'
 
 /**
  * Wraps a reader so that it can read only the secrets in `granted`.
@@ -11,7 +13,8 @@ import type { SecretReader } from '../ports.ts'
 export function restrict(reader: SecretReader, granted: Iterable<string>): SecretReader {
   const allowed = toIdSet('granted', granted)
   return {
-    read: async (id, options) => {
+    read: async (id, givenOptions) => {
+      const options = readOptions('reader.read', givenOptions, SIGNAL_OPTIONS)
       if (!allowed.has(id))
         throw new SecretsError('SECRET_NOT_GRANTED', 'the secret is not granted to this reader; add a reference to it')
       return await reader.read(id, options)

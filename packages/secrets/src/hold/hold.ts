@@ -4,6 +4,7 @@
 import { FUNCTION, optional, type Rules, readOptions } from '@leastwise/base'
 import { checkSet, FRESH_CURSOR } from '../assignments/assignment-set.ts'
 import type { AssignedTask } from '../assignments/assignments.ts'
+import { SIGNAL_OPTIONS } from '../delivery/place-options.ts'
 import { SecretsError } from '../errors.ts'
 import { checkId } from '../limits.ts'
 import { applySet } from './hold-changes.ts'
@@ -59,7 +60,8 @@ export function createHold<Task extends AssignedTask>(options: HoldOptions = {})
       return change
     },
     reader: (taskId) => ({
-      read: async (valueId, { signal }) => {
+      read: async (valueId, readerOptions) => {
+        const { signal } = readOptions('reader.read', readerOptions, SIGNAL_OPTIONS)
         await Promise.resolve()
         signal.throwIfAborted()
         const grant = grants.get(taskId)

@@ -1,6 +1,6 @@
-import { optional, readPureOptions } from '@leastwise/base'
+import { optional, readOptions, readPureOptions } from '@leastwise/base'
 import { describeNumber } from '../../helpers/describe-number.ts'
-import { ANY_NUMBER } from '../../helpers/rules.ts'
+import { ANY_NUMBER, SIGNAL } from '../../helpers/rules.ts'
 import { createTrigger } from '../../renewal/trigger.ts'
 import { createInstantHeap } from './instant-heap.ts'
 
@@ -85,6 +85,7 @@ export function createSchedule(options: ScheduleOptions = {}): Schedule {
       return taken
     },
     nextAt: () => (heap.size() === 0 ? null : heap.firstAt()),
-    earlier: earlier.wake,
+    earlier: async (waitOptions) =>
+      await earlier.wake(readOptions('schedule.earlier', waitOptions, { signal: SIGNAL })),
   }
 }

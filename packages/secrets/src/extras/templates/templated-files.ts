@@ -1,5 +1,6 @@
-import { copyArgument, copyData } from '@leastwise/base'
+import { copyData, readOptions } from '@leastwise/base'
 import type { GrantReference } from '../../catalogue/catalogue-events.ts'
+import { SIGNAL_OPTIONS } from '../../delivery/place-options.ts'
 import { SecretsError } from '../../errors.ts'
 import type { SecretReader } from '../../ports.ts'
 import { DEFAULT_FILE_MODE } from '../../reference.ts'
@@ -67,9 +68,10 @@ export function withTemplates({ references, reader }: TaskFiles, templates: Read
       ...[...made].map(([secretId, { target }]) => ({ secretId, target, ...owner })),
     ],
     reader: {
-      read: async (id, options) => {
+      read: async (id, givenOptions) => {
+        const options = readOptions('reader.read', givenOptions, SIGNAL_OPTIONS)
         const one = made.get(id)
-        return one === undefined ? await reader.read(id, options) : await read(one.template, copyArgument(options))
+        return one === undefined ? await reader.read(id, options) : await read(one.template, options)
       },
     },
   }
