@@ -21,7 +21,7 @@ const TRUE_FIELDS: Record<string, object> = {
   'the line ends of Windows': { pem: csr.pem.replaceAll('\n', '\r\n') },
   'escaped line ends': { pem: csr.pem.replaceAll('\n', '\\n') },
   'the bytes of its file': { pem: Buffer.from(`A request:\n${csr.pem}`) },
-  'a file in UTF-16': { pem: Buffer.from(`\ufeff${csr.pem}`, 'utf16le') },
+  'a byte order mark in its file': { pem: Buffer.from(`\ufeff${csr.pem}`) },
   'a line of dashes in its file': { pem: `# ----------\n${csr.pem}` },
   'empty fields': { pem: '', rawData: Buffer.alloc(0) },
   'a private key in its file': { pem: CURVE + keyFile() + csr.pem },

@@ -139,7 +139,7 @@ describe('openJoinTokens', () => {
   })
 
   it('reads a token and a bundle from messy files, and refuses a token of another CA', async () => {
-    const messy = Buffer.from(`\ufeffThe root\r\n${trustBundle.replaceAll('\n', '\r\n')}\r\n`, 'utf16le')
+    const messy = Buffer.from(`\ufeffThe root\r\n${trustBundle.replaceAll('\n', '\r\n')}\r\n`)
     const tokens = await open({ trustBundle: messy })
     const { token } = await tokens.create({ role: 'worker' })
     verifyTrustBundle(parseJoinToken(token), Buffer.from(trustBundle), systemDigest)

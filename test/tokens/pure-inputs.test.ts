@@ -21,10 +21,13 @@ const { token, events, expiresAt } = mintJoinToken(initial, { role: 'worker' }, 
 const registry = events.reduce(evolve, initial)
 const unlockKey = generateUnlockKey()
 
-it.each(MESSY_FILES)('a join token, its trust bundle and an unlock key work as %s', (_name, mess) => {
+it.each(MESSY_FILES)('a join token, its trust bundle and an unlock key work as %s', (name, mess) => {
   const parsed = parseJoinToken(mess(`${token}\n`))
   expect(parsed.token).toBe(token)
-  expect(Buffer.from(verifyTrustBundle(parsed, mess(pem), systemPorts.digest)).toString()).toBe(pem)
+  const verify = (): string => Buffer.from(verifyTrustBundle(parsed, mess(pem), systemPorts.digest)).toString()
+  // Beside roots that nobody trusts yet, bytes outside ASCII could be a further root in DER.
+  if (name.includes('Latin-1')) expect(verify).toThrow('give only the certificates')
+  else expect(verify()).toBe(pem)
   expect(redeemJoinToken(registry, mess(`${token}\n`), { ...options, trustBundle: mess(pem) }).role).toBe('worker')
   expect(formatUnlockKey(parseUnlockKey(mess(`${unlockKey}\n`)))).toBe(unlockKey)
 })

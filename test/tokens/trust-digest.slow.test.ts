@@ -85,7 +85,7 @@ describe('verifyTrustBundle', () => {
       ],
     ].map((text) => Buffer.from(text))
     for (const named of [clean, crlf, clean.trimEnd()].map((text) => utf8.encode(text)))
-      for (const file of [...files, Buffer.from(`\ufeff${crlf}`, 'utf16le')])
+      for (const file of [...files, Buffer.from(`\ufeff${crlf}`)])
         expect(verifyTrustBundle({ trustDigest: trustDigestOf(named, systemDigest) }, file, systemDigest)).toEqual(
           named,
         )
@@ -105,7 +105,7 @@ describe('verifyTrustBundle', () => {
       const bundle = Buffer.concat(parts.map((part) => Buffer.from(part)))
       const verify = () => verifyTrustBundle(parseJoinToken(tokens[0]!.text), bundle, systemDigest)
       expect(verify).toThrowCode('CA_DIGEST_MISMATCH')
-      expect(verify).toThrow('also other text, which could hide another root')
+      expect(verify).toThrow(parts[0] === wide ? 'is not UTF-8' : 'also other text, which could hide another root')
     }
   })
 

@@ -328,8 +328,6 @@ describe('a reader key', () => {
     const [windows, repository] = [`\ufeff${readerKey.replaceAll('\n', '\r\n')}`, await verified()]
     const forms = [
       Buffer.from(windows),
-      Buffer.from(windows, 'utf16le'),
-      Buffer.from(windows, 'utf16le').swap16(),
       readerKey.replaceAll('\n', ' '),
       JSON.stringify(readerKey),
       readerKey.replaceAll(/^/gm, '    '),

@@ -40,7 +40,7 @@ export async function readSettings(env: NodeJS.ProcessEnv, log: Logger): Promise
     await mkdir(dataDirectory, { recursive: true, mode: 0o700 })
     if (!existsSync(path)) await writeFile(path, `${create()}\n`, { mode: 0o600, flag: 'wx', flush: true })
     log.info(`${name} is not set, so its value is in the file ${path}`)
-    return (await readFile(path, 'utf8')).trim()
+    return new TextDecoder('utf-8', { fatal: true }).decode(await readFile(path)).trim()
   }
 
   const port = parsePort(optional('PORT') ?? '3000')

@@ -40,7 +40,7 @@ it('leastwise audit lists, exports and verifies, also a file that Windows has co
     return await run('audit', '--verify', file, '--json', ...more)
   }
   const { hash } = answerOf<ReceiptsCheck>(await verify(text))
-  const converted = Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')
+  const converted = Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`)
   expect(answerOf(await verify(converted, '--after', hash.toUpperCase()))).toMatchObject({ hash, last: 2 })
   expect(refusalCode(await verify(text.replace('socket', 'program')))).toBe('AUDIT_ALTERED')
   for (const [content, cause] of [

@@ -1,15 +1,21 @@
 import { chmodSync, lchownSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createUnlockKey, formatUnlockKey } from '@leastwise/tokens'
+import { createUnlockKey, formatUnlockKey, parseJoinToken } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
+import { UTF16_FILES } from '../../../test/support/messy-files.ts'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import type { ParsedArguments } from '../../packages/cli/src/flags/command.ts'
 import { readHsmFlags } from '../../packages/cli/src/flags/hsm-flags.ts'
 import { readJoinToken } from '../../packages/cli/src/flags/token-flags.ts'
+import { readTunnelFlags } from '../../packages/cli/src/flags/tunnel-flags.ts'
 import { readUnlockKey } from '../../packages/cli/src/flags/unlock-key.ts'
 import { prepareDataDirectory } from '../../packages/contract/src/system/data-directory.ts'
+import { checkJsonText } from '../../packages/contract/src/system/typed-text.ts'
+import { readCredentialFile } from '../../packages/manager/src/sources/credential-file.ts'
+import { refuseSealedNames } from '../../packages/operator/src/plain-value-guard.ts'
+import { checkRegistryLogins } from '../../packages/runner/src/containers/registry-logins.ts'
 
 const NOBODY = 65_534
 const TOKEN = `SWMTKN-1-${'1'.repeat(50)}-${'2'.repeat(25)}`
@@ -19,14 +25,13 @@ const fileOf = (content: string | Uint8Array): string => {
   writeFileSync(path, content, { mode: 0o600 })
   return path
 }
-const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le')
 
 /** What people have around one line that matters. */
 const around = (text: string): readonly (string | Buffer)[] => [
   text,
   `${text}\r\n`,
   `\ufeff${text}\n\n`,
-  utf16(`${text}\r\n`),
+  Buffer.from(`# für Köln\n${text}\n`, 'latin1'),
   `"${text}"`,
   `Here it is:\n\n    ${text}\n\nKeep it safe.\n`,
 ]
@@ -64,9 +69,47 @@ describe('the PIN of an HSM', () => {
       ?.pin
 
   it('reads the PIN from a file that has a single line', () => {
-    for (const content of ['1234', '1234\r\n', '\ufeff1234\n\n', utf16('1234\r\n')]) expect(pinIn(content)).toBe('1234')
+    for (const content of ['1234', '1234\r\n', '\ufeff1234\n\n']) expect(pinIn(content)).toBe('1234')
     expect(() => pinIn('1234\n5678\n')).toThrowCode('USAGE')
     expect(() => pinIn('\r\n')).toThrowCode('USAGE')
+  })
+
+  it.each(UTF16_FILES)('refuses a file in %s, because a wrong PIN could lock the HSM', (_name, save) => {
+    expect(() => pinIn(save('1234'))).toThrow('save it as UTF-8')
+  })
+})
+
+describe.each(UTF16_FILES)('a file in %s', (_name, save) => {
+  it('is refused by each reader, with a message that names UTF-8', async () => {
+    expect(() => parseJoinToken(readJoinToken(given({ 'token-file': fileOf(save(TOKEN)) })))).toThrow('UTF-8')
+    expect(() => readTunnelFlags(given({ 'tunnel-header': [`@${fileOf(save('X-Pass: 1'))}`] }))).toThrow('UTF-8')
+    await expect(readCredentialFile(fileOf(save('hvs.token')), 'the file')).rejects.toThrow('UTF-8')
+    await expect(checkRegistryLogins(fileOf(save('{"auths":{}}')))).rejects.toThrow('UTF-8')
+  })
+
+  it('is not sent as an import, because it could hold the value of a sealed secret', () => {
+    expect(() => refuseSealedNames(['card'], { content: save('CARD=4242\n') })).toThrow('UTF-8')
+  })
+})
+
+describe('a JSON file', () => {
+  it.each([
+    ['{\r\n"a": 1,\r\n}', 'a " is missing in line 3'],
+    ['{\n"a": hunter2\n}', 'a value is missing or wrong in line 2'],
+    ['{"a": 1,\n"a": 2}', 'a member appears twice in line 2'],
+    ['{"a": 01}', 'a value is missing or wrong in line 1'],
+    ['', 'a value is missing or wrong in line 1'],
+  ])('with the text %j is refused by its line, and is not quoted', (text, problem) => {
+    expect(() => checkJsonText(text, 'the file')).toThrow(new RegExp(`^the file is not JSON: ${problem}; correct it$`))
+  })
+
+  it('may have each kind of number', () => {
+    expect(() => checkJsonText('[0, -1.5, 2e10, 3E-2]', 'the file')).not.toThrow()
+  })
+
+  it('of Docker may have a field twice, and its mistakes are named by their line', async () => {
+    await checkRegistryLogins(fileOf('{"auths":{},"auths":{}}'))
+    await expect(checkRegistryLogins(fileOf('{\n"auths": {}\n"a": 1}'))).rejects.toThrow('in line 3')
   })
 })
 

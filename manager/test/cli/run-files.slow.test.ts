@@ -32,7 +32,7 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
   it('become only the files, templates and variables that the command line names', async () => {
     const { run, manager, root } = await openRunCluster()
     await manager.secrets.import('LD_PRELOAD=other\nOdd=/run/secrets/a"b', { grant: { zone: 'api' } })
-    writeFileSync(join(root, 'app.json'), '\ufeff{"key":"{{ key }}"}', 'utf16le')
+    writeFileSync(join(root, 'app.json'), '\ufeff{"key":"{{ key }}"}')
     const { ended } = run(
       ...['--secret', 'db', '--secret', 'source=Odd,target=key', '--template', join(root, 'app.json')],
       ...['--env', 'ODD={{ key }}', '--env', 'DB_FILE=/run/secrets/db'],

@@ -12,19 +12,15 @@ const TYPES = {
 
 describe('the message for a wrong value of the right type', () => {
   it.each<[keyof typeof TYPES, unknown, string]>([
-    ['a zone', 'Pay', 'a string with upper-case letters'],
+    ['a zone', 'Pay', 'another string'],
     ['a zone', 'pay\r\n', 'a string with white space at its start or end'],
-    ['a zone', 'p'.repeat(41), 'a string of 41 characters'],
-    ['a zone', 'pay_eu.1', 'a string with a wrong character at position 4'],
-    ['a zone', '1pay', 'a string with a wrong character at position 1'],
-    ['a zone', 'pay-', 'a string with a wrong character at position 4'],
     ['a zone', '', 'an empty string'],
     ['a zone', 7, 'a number'],
     ['a whole number', '7', 'a string'],
     ['a whole number', 2 ** 60, 'too large a number'],
-    ['zones', ['pay', 'Web'], 'a list in which item 2 is a string with upper-case letters'],
+    ['zones', ['pay', 'Web'], 'a list in which item 2 is another string'],
     ['zones', 'Pay', 'a string'],
-    ['zones by names', { shop: 'Pay' }, 'an object in which "shop" is a string with upper-case letters'],
+    ['zones by names', { shop: 'Pay' }, 'an object in which "shop" is another string'],
     ['an unlock key or a pair of keys', ['a', undefined], 'a list in which item 2 is undefined'],
     ['an unlock key or a pair of keys', ['a', 'b', 'c'], 'a list of 3 items'],
   ])('says for %s and %j that it is %s', (wanted, value, found) => {
@@ -33,10 +29,10 @@ describe('the message for a wrong value of the right type', () => {
     )
   })
 
-  it('finds the place in a very long string with few checks', () => {
+  it('refuses a very long string with few checks', () => {
     let checks = 0
     const path = (value: unknown): boolean => (checks += 1) > 0 && OPTION_TYPES['the path of a directory'](value)
-    expect(() => checkOption('call', 'it', `${'x'.repeat(1e6)}\0`, 'path', { path })).toThrow('position 1000001')
+    expect(() => checkOption('call', 'it', `${'x'.repeat(1e6)}\0`, 'path', { path })).toThrow('another string')
     expect(checks).toBeLessThan(40)
   })
 })

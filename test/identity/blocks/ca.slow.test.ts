@@ -57,7 +57,7 @@ describe('ca.sign', () => {
   it('reads a request in each form, and the result converts to an X509Certificate', async () => {
     const [ca, csr] = [await testCa(), parseCsr(await newCsr())]
     const messy = `Certificate Request:\r\n${csr.pem.replaceAll('\n', '\r\n')}`
-    for (const form of [csr, csr.der, toPkcs10(csr), messy, Buffer.from(`\ufeff${messy}`, 'utf16le')]) {
+    for (const form of [csr, csr.der, toPkcs10(csr), messy, Buffer.from(`\ufeff${messy}`)]) {
       const certificate = toX509Certificate(await ca.sign(form, newGrant()))
       expect(new Uint8Array(certificate.publicKey.rawData)).toEqual(csr.publicKey)
       expect(certificate.issuer).toBe(toX509Certificate(ca.trustBundle).subject)

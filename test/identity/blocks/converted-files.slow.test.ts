@@ -29,17 +29,17 @@ describe.each([
   ['identity.key', 'KEY_FILE_MALFORMED'],
 ])('the file %s', (file, code) => {
   it.each<[string, Convert, string]>([
-    ['CRLF', (text) => text.replaceAll('\n', '\r\n'), 'line ends'],
-    ['CR', (text) => text.replaceAll('\n', '\r'), 'line ends'],
-    ['a BOM', (text) => `\ufeff${text}`, 'begins with a byte order mark'],
-    ['UTF-16LE', (text) => Buffer.from(`\ufeff${text}`, 'utf16le'), 'UTF-16'],
-    ['UTF-16BE', (text) => Buffer.from(text, 'utf16le').swap16(), 'UTF-16'],
+    ['CRLF', (text) => text.replaceAll('\n', '\r\n'), 'with LF'],
+    ['CR', (text) => text.replaceAll('\n', '\r'), 'with LF'],
+    ['a BOM', (text) => `\ufeff${text}`, 'without a byte order mark'],
+    ['UTF-16LE', (text) => Buffer.from(`\ufeff${text}`, 'utf16le'), 'UTF-8'],
+    ['UTF-16BE', (text) => Buffer.from(text, 'utf16le').swap16(), 'UTF-8'],
     ['an empty first line', (text) => `\n${text}`, 'empty lines'],
     ['an empty last line', (text) => `${text}\n`, 'empty lines'],
     ['trailing spaces', (text) => text.replaceAll('\n', ' \n'), 'spaces'],
     ['binary damage that includes a CR', (text) => `${text}\x81\r\n`, 'backup'],
     ['foreign text', () => 'Not found\r\n', 'backup'],
-  ])('with %s is refused by a message that names the cause', async (_, convert, words) => {
+  ])('with %s is refused by a message that names the remedy', async (_, convert, words) => {
     const refused = (await serverWith(file, convert)).start()
     await expect(refused).rejects.toThrowCode(code)
     await expect(refused).rejects.toThrow(words)
@@ -56,7 +56,7 @@ describe.each([
 
 it('a key file without its line end is refused by a message that names the cause', async () => {
   const { start } = await serverWith('identity.key', (text) => text.trimEnd())
-  await expect(start()).rejects.toThrow('lacks its last line end')
+  await expect(start()).rejects.toThrow('LF at the end of each line')
 })
 
 it('a state file with spaces in place of its last line end keeps its last eviction', async () => {

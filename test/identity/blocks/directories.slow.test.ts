@@ -68,7 +68,7 @@ describe.each(Object.entries(BLOCKS))('%s', (_name, prepare) => {
     await expect(open({ directory })).rejects.toThrowCode('KEY_FILE_LOCKED')
     await expect(open({ directory, unlockKey: generateUnlockKey() })).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
     await expect(open({ directory, unlockKey: '' })).rejects.toThrowCode('UNLOCK_KEY_MALFORMED')
-    const fromFile = Buffer.from(`\ufeff"${unlockKey}"\r\n`, 'utf16le')
+    const fromFile = Buffer.from(`\ufeff"${unlockKey}"\r\n`)
     expect(closedAtEnd(await open({ directory, unlockKey: fromFile })).shown).toBe(first.shown)
   })
 

@@ -59,7 +59,7 @@ describe('an expired machine at a host with one route for joins and renewals', (
     await start({ renew: async (csr) => await Promise.reject(new Error((pem = csr))) }).catch(() => undefined)
     const { der } = parseCsr(pem)
     const texts = [pem, pem.replaceAll('\n', '\r\n'), Buffer.from(der).toString('base64')]
-    for (const csr of [...texts, der, Buffer.from(pem), Buffer.from(`\ufeff${pem}`, 'utf16le')])
+    for (const csr of [...texts, der, Buffer.from(pem), Buffer.from(`\ufeff${pem}`)])
       await expect(ca.sign(pem, await tokens.redeem(token, { csr }))).rejects.toThrowCode('TOKEN_NOT_FOR_RENEWAL')
     expect(tokens.list()[0]?.uses).toBe(1)
     // With further text, the request counts by that text.

@@ -56,7 +56,7 @@ describe('openCa with rsa: true', () => {
 
   it.each(Object.entries(accepted))('signs a request of this kind: %s', async (_title, csr) => {
     const [ca, grant] = [await testCa({ rsa: true }), newGrant()]
-    for (const given of [csr, derOf(csr), Buffer.from(csr, 'utf16le')]) {
+    for (const given of [csr, derOf(csr), Buffer.from(`\ufeff${csr}`)]) {
       const pem = await ca.sign(given, grant)
       const certificate = new X509Certificate(pem)
       expect(derOf(csr).includes(spkiOf(pem))).toBe(true)

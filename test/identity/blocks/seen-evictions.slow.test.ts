@@ -20,7 +20,7 @@ import {
   type Store,
 } from '@leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
-import { MESSY_FILES } from '../../support/messy-files.ts'
+import { MESSY_FILES, UTF16_FILES } from '../../support/messy-files.ts'
 import { recordFlushes } from '../../support/recorded-flushes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
@@ -85,7 +85,7 @@ describe('a server whose CA was restored', () => {
 })
 
 describe('identity.evicted', () => {
-  const editedFiles = MESSY_FILES.filter(([name]) => !/^text|JSON/.test(name))
+  const editedFiles = [...MESSY_FILES, ...UTF16_FILES].filter(([name]) => !/^text|JSON/.test(name))
   it.for([...editedFiles, ['upper case', (text: string) => text.toUpperCase()] as const])(
     'opens its sample as %s, and adds to it',
     async ([, edit]) => {

@@ -2,7 +2,7 @@ import {
   type AnyOperation,
   ClusterError,
   createSecret,
-  decodeText,
+  decodeTextFile,
   encodeRequest,
   errorCodeOf,
   importSecrets,
@@ -34,6 +34,12 @@ export interface PlainChange {
 /** Finds each line that may begin a variable of an .env file. A line within a quoted value may match, too. */
 const VARIABLE_NAME_PATTERN = /^[^\S\r\n]*(?:export[^\S\r\n]+)?([\w.-]+)[^\S\r\n]*[=:]/gm
 
+/** A file that is not UTF-8 is refused, because a sealed name in it would not be found, and its value would be sent. */
+function listVariableNames(content: Uint8Array): readonly string[] {
+  const matches = decodeTextFile(content, 'the .env file').matchAll(VARIABLE_NAME_PATTERN)
+  return Array.from(matches, ([, variable = '']) => variable)
+}
+
 const sealedSecretError = (name: string, code: 'SECRET_EXISTS' | 'SECRET_SEALED' = 'SECRET_SEALED'): Error => {
   const message = `${name}: the secret is sealed, so no value was sent; use secret seal, or give --trust DIR and --zone ZONE to secret rotate and secret import`
   return code === 'SECRET_SEALED' ? new ClusterError(code, message) : new SecretsError(code, message)
@@ -53,10 +59,7 @@ export const isPlainChange = (operation: AnyOperation, { isSealed, from, replace
 export function refuseSealedNames(sealed: readonly string[], change: PlainChange): void {
   if (sealed.length === 0) return
   const { content, prefix = '', name, secret, replace = false } = change
-  const names =
-    content === undefined
-      ? [name ?? secret ?? '']
-      : [...decodeText(content).matchAll(VARIABLE_NAME_PATTERN)].map(([, variable = '']) => prefix + variable)
+  const names = content === undefined ? [name ?? secret ?? ''] : listVariableNames(content).map((one) => prefix + one)
   const changed = new Set(names.map((one) => one.toLowerCase()))
   const found = sealed.find((one) => changed.has(one.toLowerCase()))
   if (found !== undefined)

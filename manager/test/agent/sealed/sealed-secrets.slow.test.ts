@@ -259,7 +259,7 @@ describe('sealed secrets of agents', () => {
       await expect(open({ readerKey: key })).rejects.toThrowCode('READER_KEY_INVALID')
     await expect(open({ readerKey }, 'web')).rejects.toThrowCode('READER_KEY_INVALID')
     await expect(open({ readerKey: undefined as never })).rejects.toThrow(TypeError)
-    await open({ readerKey: Buffer.from(`\ufeff${readerKey.replaceAll('\n', '\r\n')}`, 'utf16le') })
+    await open({ readerKey: Buffer.from(`\ufeff${readerKey.replaceAll('\n', '\r\n')}`) })
   })
 })
 

@@ -59,7 +59,7 @@ describe('the option tunnel', () => {
     const { at, url, manager, open } = await startDeployment()
     await expect(open('a', { tunnel: { headers: PASS } })).rejects.toThrow(/does not trust.*tunnel\.ca/)
     await expect(open('a', { tunnel: { ca: root.pem } })).rejects.toThrow(/HTTP 403.*tunnel\.headers/)
-    const tunnel = { ca: Buffer.from(`\ufeff${root.pem}`, 'utf16le'), headers: { 'X-Pass': 'open sesame\n' } }
+    const tunnel = { ca: Buffer.from(`\ufeff${root.pem}`), headers: { 'X-Pass': 'open sesame\n' } }
     await using node = await open('a', { tunnel })
     expect(manager.nodes.list({ role: 'worker' })).toMatchObject([{ id: node.id, state: 'ready' }])
 

@@ -108,7 +108,10 @@ it.each([
     'worker --data DIR/new --join PORT --token SWMTKN-1-x',
     'TOKEN_MALFORMED: the join token is malformed: it has 10 characters instead of 85; copy the whole token as it was printed; a file with it must be UTF-8',
   ],
-  ['trust policy DIR/trust DIR/policy', 'USAGE: the file of the policy has "rules" twice; remove one'],
+  [
+    'trust policy DIR/trust DIR/policy',
+    'USAGE: the file of the policy is not JSON: a member appears twice in line 1; correct it',
+  ],
 ] as const)('%s', expectRefusal)
 
 it.each([

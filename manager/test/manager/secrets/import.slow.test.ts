@@ -5,6 +5,7 @@ import { parse } from 'dotenv'
 import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { filesBelow } from '../../../../test/support/files-below.ts'
+import { UTF16_FILES } from '../../../../test/support/messy-files.ts'
 import {
   type Manager,
   type Node,
@@ -20,13 +21,11 @@ const valuesIn = async (bytes: Uint8Array): Promise<Record<string, string>> =>
 
 describe('parsing of .env files', () => {
   const TEXT = '# a comment\nexport A=1 # more\n\nB="two\nlines ä"\nC: \'#3\'\nD="a\\nb"\nA=4'
-  const wide = Buffer.from(TEXT.replaceAll('\n', '\r\n'), 'utf16le')
 
   it.each([
     ['UTF-8', Buffer.from(TEXT)],
     ['UTF-8 with a byte order mark', Buffer.from(`\uFEFF${TEXT}`)],
-    ['UTF-16 with CRLF', Buffer.concat([Buffer.of(0xff, 0xfe), wide])],
-    ['big-endian UTF-16', Buffer.from(wide).swap16()],
+    ['UTF-8 with CRLF', Buffer.from(TEXT.replaceAll('\n', '\r\n'))],
   ])('reads a file that is encoded as %s', async (_title, bytes) => {
     expect(await valuesIn(bytes)).toEqual({ A: '4', B: 'two\nlines ä', C: '#3', D: 'a\nb' })
   })
@@ -60,8 +59,16 @@ describe('parsing of .env files', () => {
     expect(other).toHaveBeenCalled()
   })
 
-  it('refuses a file in an unsupported encoding', async () => {
-    await expect(valuesIn(Buffer.from('A=1\nB=ä', 'latin1'))).rejects.toThrow('UTF-16: 2;')
+  it.each([...UTF16_FILES, ['Latin-1', (text: string) => Buffer.from(text, 'latin1')] as const])(
+    'refuses a file in %s',
+    async (_title, save) => {
+      await expect(valuesIn(save(TEXT))).rejects.toThrow(/^the \.env file is not UTF-8.*; save it as UTF-8$/)
+    },
+  )
+
+  it('names the line of a value that its caller has decoded from another encoding', async () => {
+    const text = Buffer.from('A=1\nB=ä', 'latin1').toString()
+    await expect(valuesIn(Buffer.from(text))).rejects.toThrow('in UTF-8: 2;')
   })
 })
 

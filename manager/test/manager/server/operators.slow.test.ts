@@ -318,23 +318,24 @@ describe("an operator's identity file", () => {
     expect(readIdentityFile(good, Date.now()).trustBundle).toContain('BEGIN CERTIFICATE')
   })
 
-  it('reads an identity file with CRLF, comments or UTF-16, and through a symbolic link', async () => {
+  it('reads an identity file with CRLF, comments or a byte order mark, and through a symbolic link', async () => {
     const good = await operator('fritz')
     const text = readFileSync(good, 'utf8')
     const identity = readIdentityFile(good, Date.now())
     const link = sandbox.path('link-to-fritz')
     symlinkSync(good, link)
     expect(readIdentityFile(link, Date.now())).toEqual(identity)
-    const forms = [
-      text.replaceAll('\n', '\r\n'),
-      `# Fritz\n\n${text.trimEnd()}`,
-      Buffer.from(`\ufeff${text}`, 'utf16le'),
-    ]
+    const forms = [text.replaceAll('\n', '\r\n'), `# Fritz\n\n${text.trimEnd()}`, Buffer.from(`\ufeff${text}`)]
     for (const [at, form] of forms.entries()) {
       const file = sandbox.path(`fritz-${at}`)
       writeFileSync(file, form, { mode: 0o600 })
       expect(readIdentityFile(file, Date.now())).toEqual(identity)
     }
+    // Windows PowerShell 5 appends UTF-16.
+    const [key = '', ...issued] = text.split(/(?=-----BEGIN)/)
+    const mixed = sandbox.path('fritz-mixed')
+    writeFileSync(mixed, Buffer.concat([Buffer.from(key), Buffer.from(issued.join(''), 'utf16le')]), { mode: 0o600 })
+    expect(() => readIdentityFile(mixed, Date.now())).toThrow('the identity file is not UTF-8')
   })
 })
 

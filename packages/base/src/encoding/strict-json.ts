@@ -20,8 +20,8 @@ export interface JsonRules<Num> {
   /** The deepest level of a value. The outermost value is at level 1. */
   readonly maxDepth: number
   /** Validates and converts a run of the characters `0-9 + - . e E`, which may be empty. Throws to refuse it. */
-  readonly parseNumber: (text: string) => Num
-  /** Creates the error to throw. `problem` describes the syntax error, and never quotes the input. */
+  readonly parseNumber: (text: string, refuse: (problem: string) => Error) => Num
+  /** Creates the error to throw. `problem` describes the syntax error with its line, and never quotes the input. */
   readonly refuse: (problem: string) => Error
   /** Validates a string that was written with escapes. Throws to refuse it. */
   readonly validateEscaped?: (value: string) => void
@@ -47,8 +47,8 @@ const isSpace = (unit: number): boolean => unit === 0x20 || unit === 0x0a || uni
  * a different one.
  */
 export function parseStrictJson<Num>(text: string, rules: JsonRules<Num>): StrictJson<Num> {
-  const { refuse } = rules
   let at = 0
+  const refuse = (problem: string): Error => rules.refuse(`${problem} in line ${text.slice(0, at).split('\n').length}`)
   /** Counts the departures from canonical form. */
   let loose = 0
 
@@ -127,7 +127,7 @@ export function parseStrictJson<Num>(text: string, rules: JsonRules<Num>): Stric
     if (accept('{')) return readObject(depth + 1)
     if (accept('[')) return readList(depth + 1)
     const word = WORDS.find(([name]) => text.startsWith(name, at))
-    if (word === undefined) return rules.parseNumber(match(NUMBER))
+    if (word === undefined) return rules.parseNumber(match(NUMBER), refuse)
     at += word[0].length
     return word[1]
   }

@@ -52,6 +52,7 @@ export function decodeJoinToken(
 
 /** Explains why a text is not a token. The explanation repeats no part of the text. */
 function describeFault(text: string): string {
+  if (text === '') return 'it is empty'
   if (text.length > MAX_JOIN_TOKEN_CHARS) return `it has more than ${MAX_JOIN_TOKEN_CHARS} characters`
   if (text.trim() !== text) return 'there is white space around it'
   if (!text.startsWith('SWMTKN-')) return 'it does not start with SWMTKN-'

@@ -1,33 +1,20 @@
 // These checks validate arguments such as ids and roles, for callers in plain JavaScript. Each throws a `TypeError`.
 
-import {
-  checkNodeRole,
-  checkOneOf,
-  checkShape,
-  describeWrongText,
-  type Rule,
-  tagOf,
-  toBytes,
-  wrongArgument,
-} from '@leastwise/base'
+import { checkNodeRole, checkOneOf, checkShape, type Rule, tagOf, toBytes, wrongArgument } from '@leastwise/base'
 import { CLUSTER_ID, NEW_NODE_ID, NODE_ID, SIGNER, SPIFFE_ID, TRUST_DOMAIN, ZONE } from './rules.ts'
 
 export type Check = (name: string, value: unknown) => void
 
-/** Unlike `checkArgument`, it says what is wrong with a text. `plainLength` is a length that the rule accepts. */
 const textCheck =
-  ({ expected, test }: Rule, plainLength?: number): Check =>
+  ({ expected, test }: Rule): Check =>
   (name, value) => {
-    if (test(value)) return
-    if (typeof value !== 'string') throw wrongArgument(name, expected, value)
-    const found = describeWrongText(value, test, plainLength)
-    throw new TypeError(`${name} must be ${expected}${found === null ? '' : `, but is ${found}`}`)
+    if (!test(value)) throw wrongArgument(name, expected, value)
   }
 
 export const checkRole: Check = checkNodeRole
-export const checkNodeId: Check = /* @__PURE__ */ textCheck(NODE_ID, 25)
-export const checkNewNodeId: Check = /* @__PURE__ */ textCheck(NEW_NODE_ID, 25)
-export const checkClusterId: Check = /* @__PURE__ */ textCheck(CLUSTER_ID, 25)
+export const checkNodeId: Check = /* @__PURE__ */ textCheck(NODE_ID)
+export const checkNewNodeId: Check = /* @__PURE__ */ textCheck(NEW_NODE_ID)
+export const checkClusterId: Check = /* @__PURE__ */ textCheck(CLUSTER_ID)
 export const checkZone: Check = /* @__PURE__ */ textCheck(ZONE)
 export const checkSpiffeId: Check = /* @__PURE__ */ textCheck(SPIFFE_ID)
 export const checkTrustDomain: Check = /* @__PURE__ */ textCheck(TRUST_DOMAIN)

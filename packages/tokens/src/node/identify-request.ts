@@ -25,7 +25,7 @@ export interface IdentifiedRequest {
 }
 
 function decodeFirstBlock(csr: string | Uint8Array): Buffer {
-  const text = typeof csr === 'string' ? csr : decodeText(csr)
+  const text = decodeText(csr)
   const [, body = text] = text.split(/-----(?:BEGIN|END) [A-Z ]{1,40}-----/, 2)
   return Buffer.from(body, 'base64')
 }

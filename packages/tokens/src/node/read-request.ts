@@ -41,7 +41,7 @@ function contentsOf(bytes: Buffer | undefined, ...tags: readonly number[]): read
 
 function derOf(csr: string | Uint8Array): Buffer {
   if (csr[0] === SEQUENCE) return Buffer.from(csr)
-  const text = (typeof csr === 'string' ? csr : decodeText(csr)).trim()
+  const text = decodeText(csr).trim()
   const body = (ONE_BLOCK.exec(text)?.[2] ?? text).replaceAll(/[\r\n]/g, '')
   const der = Buffer.from(body, 'base64')
   return der.toString('base64') === body ? der : NO_BYTES

@@ -20,10 +20,10 @@ const refuse = (what: string): TrustError =>
 const RULES: JsonRules<number> = {
   maxDepth: MAX_DEPTH,
   refuse,
-  parseNumber: (text) => {
-    if (!INTEGER.test(text)) throw refuse('a number that is not an integer')
+  parseNumber: (text, refuseHere) => {
+    if (!INTEGER.test(text)) throw refuseHere('a number that is not an integer')
     const value = Number(text)
-    if (!Number.isSafeInteger(value) || Object.is(value, -0)) throw refuse('an integer that is not exact')
+    if (!Number.isSafeInteger(value) || Object.is(value, -0)) throw refuseHere('an integer that is not exact')
     return value
   },
   validateEscaped: (value) => {

@@ -23,7 +23,7 @@ describe('a function as the token of openIdentity', () => {
   it('gives any credential to the server of trustBundle, and none to a man in the middle', async () => {
     const [{ ca, serve, join }, middle] = [await openServer(), await openServer()]
     const redeem = vi.fn(async (_token: string) => await Promise.resolve(newGrant()))
-    const [token, { trustBundle }] = [() => Buffer.from(`\ufeff${JWT}\r\n`, 'utf16le'), ca]
+    const [token, { trustBundle }] = [() => Buffer.from(`\ufeff${JWT}\r\n`), ca]
     const { url } = await middle.serve({ tokens: { redeem } })
     await expect(join({ url, token, trustBundle })).rejects.toThrowCode('PEER_UNTRUSTED')
     await expect(join({ url, token })).rejects.toThrowCode('TOKEN_MALFORMED')

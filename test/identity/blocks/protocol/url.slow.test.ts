@@ -60,7 +60,7 @@ describe('the option url', () => {
     const { url } = await serve({ tokens: { redeem } })
     const token = await newToken({ uses: 2 })
     await join({ url: new URL(url), token })
-    await join({ url: ` ${url.toUpperCase()}/\r\n`, token: Buffer.from(`\ufeffPIN=1\r\nT="${token}"\r\n`, 'utf16le') })
+    await join({ url: ` ${url.toUpperCase()}/\r\n`, token: Buffer.from(`\ufeffPIN=1\r\nT="${token}"\r\n`) })
     expect(redeem.mock.calls.map(([sent]) => sent)).toEqual([token, token])
   })
 

@@ -191,12 +191,13 @@ describe('leastwise-log verify', () => {
     const args = ['verify', at('log'), '--keys', at('keys'), '--unlock-key-file', '-']
     expect((await run(args, `${KEY_TEXT}\n`)).code).toBe(0)
     expect(await run(args, 'nothing')).toMatchObject({ code: 2, out: '' })
-    // A truncated key, or a key with further output of a command, is reported as a damaged key and not as a share.
-    for (const given of [KEY_TEXT.slice(0, 30), `${KEY_TEXT}\n\nkeep it safe`])
-      expect((await run(args, given)).err).toContain('KEYS_WRONG: unlock key is damaged')
+    expect((await run(args, `Your key:\n${KEY_TEXT}\n\nkeep it safe`)).code).toBe(0)
+    expect((await run(args, '\n')).err).toContain('KEYS_WRONG: unlock key is empty')
+    // A truncated key is reported as a malformed key and not as a share.
+    expect((await run(args, KEY_TEXT.slice(0, 30))).err).toContain('KEYS_WRONG: the unlock key is malformed')
   })
 
-  it('accepts an unlock key with spaces or in another encoding, and names other content of the file', async () => {
+  it('accepts an unlock key with spaces or a byte order mark, and names other content of the file', async () => {
     await make(unlockKeyWrapper(KEY, systemRandom))
     const verify = async (text: string | Uint8Array) => {
       writeFileSync(at('given'), text, { mode: 0o600 })
@@ -205,10 +206,10 @@ describe('leastwise-log verify', () => {
     for (const text of [`    ${KEY_TEXT}\n`, `\ufeff${KEY_TEXT}\r\n\r\n`, `\n\t${KEY_TEXT} `]) {
       expect((await verify(text)).code, JSON.stringify(text)).toBe(0)
     }
-    expect((await verify(Buffer.from(`\ufeff${KEY_TEXT}\r\n`, 'utf16le'))).code).toBe(0)
+    expect((await verify(Buffer.from(`\ufeff${KEY_TEXT}\r\n`, 'utf16le'))).err).toMatch(/KEYS_WRONG: .*in UTF-8/)
     expect((await verify('correct horse\n')).err).toMatch(/KEYS_WRONG: .*neither an unlock key .* nor shares/)
-    expect((await verify(KEY_TEXT.replace('-1-', '-2-'))).err).toMatch(/RECORD_UNSUPPORTED_VERSION: .*version 2/)
-    expect((await verify(KEY_TEXT.slice(0, -1))).err).toMatch(/KEYS_WRONG: unlock key is damaged/)
+    expect((await verify(KEY_TEXT.replace('-1-', '-2-'))).err).toMatch(/RECORD_UNSUPPORTED_VERSION: .*other than 1/)
+    expect((await verify(KEY_TEXT.slice(0, -1))).err).toMatch(/KEYS_WRONG: the unlock key is malformed/)
   })
 
   it('reports a file that is not a key ring, and suggests --no-lock for a read-only directory', async () => {

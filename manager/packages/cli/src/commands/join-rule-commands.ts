@@ -2,7 +2,7 @@ import { quoteForShell } from '@leastwise/base'
 import {
   ClusterError,
   createJoinRule,
-  decodeText,
+  decodeTextFile,
   describeLeftByJobs,
   formatLabels,
   type JoinRuleAnswer,
@@ -42,7 +42,8 @@ export const joinRuleCommands: readonly OperatorCommand[] = [
         throw new ClusterError('USAGE', 'the issuer is missing; give the claim iss of the JWTs with --issuer URL')
       const { readOptionFile } = await import('../flags/file-flags.ts')
       const keys = readOptionFile(given, 'keys')
-      return buildRequest(createJoinRule, keys === null ? input : { ...input, keys: decodeText(keys) })
+      if (keys === null) return buildRequest(createJoinRule, input)
+      return buildRequest(createJoinRule, { ...input, keys: decodeTextFile(keys, 'the file that --keys names') })
     },
     show: (rule) => (rule.operator ? formatNewOperatorRule(rule) : formatNewRule(rule)),
     notice: (rule) => formatWarnings([rule]),

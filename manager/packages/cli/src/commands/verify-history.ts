@@ -1,4 +1,4 @@
-import { type CaAnswer, decodeText, encodeRequest, type ReceiptsCheck, readCa } from '@leastwise/contract'
+import { type CaAnswer, decodeTextFile, encodeRequest, type ReceiptsCheck, readCa } from '@leastwise/contract'
 import { callManager } from '@leastwise/operator'
 import { type ClientSideCall, type OutputStyle, type ParsedArguments, readStringOption } from '../flags/command.ts'
 
@@ -23,7 +23,7 @@ export async function* verifyHistoryFile(
     import('@leastwise/manager/signed-history'),
   ])
   const what = kind === 'audit' ? 'the file of audit records' : 'the file of receipts'
-  const text = decodeText(readLimitedFile(file, what, MAX_HISTORY_FILE_BYTES))
+  const text = decodeTextFile(readLimitedFile(file, what, MAX_HISTORY_FILE_BYTES), what)
   const root =
     readPemOption(given, 'root', 'certificate') ??
     (await callManager<CaAnswer>(await target(), encodeRequest(readCa, {}))).certificate

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { ClusterError, decodeText, errorCodeOf } from '@leastwise/contract'
+import { decodeExactText } from '@leastwise/base'
+import { ClusterError, errorCodeOf } from '@leastwise/contract'
 
 /** A join waits 30 seconds for a JWT. */
 // Limit: time of `--jwt-command`. Beyond it: `JOIN_JWT_UNUSABLE`.
@@ -51,7 +52,7 @@ export async function runJwtCommand(line: string, audience: string): Promise<str
   }
   if (found.problem !== undefined) throw commandError(found.problem)
   if (child.exitCode !== 0) throw commandError(`has ended with ${child.signalCode ?? `the code ${child.exitCode}`}`)
-  const text = decodeText(found.output)
+  const text = decodeExactText(found.output, () => commandError('has printed something that is not UTF-8'))
   if (text.trim() === '') throw commandError('has printed nothing')
   return text
 }

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs'
 import type { NodeOptions } from '@leastwise/agent'
-import { ClusterError, decodeText, extractCredential } from '@leastwise/contract'
+import { ClusterError, extractCredential } from '@leastwise/contract'
 import { describeReadError, readBeginning } from '@leastwise/contract/read-file'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
@@ -54,7 +54,7 @@ export function readJoinToken(given: ParsedArguments, need?: 'optional'): string
       { cause },
     )
   }
-  const found = extractCredential('join token', decodeText(content))
+  const found = extractCredential('join token', content)
   if (found === '') throw new ClusterError('TOKEN_NEEDED', 'the file with the join token is empty; write it again')
   return found
 }

@@ -1,4 +1,4 @@
-import { ClusterError, decodeText, extractCredential } from '@leastwise/contract'
+import { ClusterError, extractCredential } from '@leastwise/contract'
 import { readSecretFile } from '@leastwise/contract/read-file'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
@@ -9,7 +9,7 @@ export function readUnlockKeyFileFlag(given: ParsedArguments): { readonly unlock
   if (given.options['postgres'] === true)
     throw new ClusterError('USAGE', 'replicas read LEASTWISE_UNLOCK_KEY_FILE; leave --unlock-key-file out')
   const content = readSecretFile(path, 'the file that --unlock-key-file names')
-  const unlockKey = extractCredential('unlock key', decodeText(content))
+  const unlockKey = extractCredential('unlock key', content)
   content.fill(0)
   return { unlockKey }
 }

@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import {
   ClusterError,
-  decodeText,
+  decodeTextFile,
   parseDuration,
   type TaskDefinitionRequest,
   type TaskIdentity,
@@ -26,10 +26,11 @@ async function readTemplateFlag(given: string): Promise<readonly [string, Templa
   const { source, target, format, ...others } = Object.fromEntries(parts) as Partial<Record<string, string>>
   if (source === undefined || Object.keys(others).length > 0) throw new ClusterError('USAGE', TEMPLATE_USAGE)
   const { readLimitedFile } = await import('@leastwise/contract/read-file')
+  const name = `the template ${source}`
   return [
     target ?? basename(source),
     {
-      text: decodeText(readLimitedFile(source, `the template ${source}`)),
+      text: decodeTextFile(readLimitedFile(source, name), name),
       ...(format === undefined ? {} : { format }),
     },
   ]

@@ -12,7 +12,7 @@ import {
 // Limit: request of an operator. Beyond it: `INPUT_TOO_LARGE`.
 export const MAX_BODY_BYTES: number = 1024 * 1024
 
-/** It has room for the 16 MiB that one command may write, also in UTF-16. */
+/** It has room for the 16 MiB that one command may write, with names, quotes and comments. */
 // Limit: file of one `secret import`. Beyond it: `INPUT_TOO_LARGE`.
 export const MAX_ENV_FILE_BYTES: number = 32 * 1024 * 1024
 

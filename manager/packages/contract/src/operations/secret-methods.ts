@@ -75,7 +75,7 @@ export interface SecretMethods<Where extends Place = 'here'> {
   ) => Promise<SecretAnswer>
   /**
    * Creates or updates a secret for each variable of an .env file, as `dotenv` parses the file. The import is atomic. A
-   * secret that has the value already gets no new version. Bytes may be UTF-8 or UTF-16. With etcd, all changed values
+   * secret that has the value already gets no new version. Bytes must be UTF-8. With etcd, all changed values
    * together have to fit into one log entry of 1 MiB.
    *
    * @param content - The content of the file, not its path.

@@ -38,6 +38,6 @@ export {
   toTerminalSafeJson,
 } from './terminal-escaping.ts'
 export { describeInvalidTunnelHeader, parseTunnelOptions } from './tunnel-options.ts'
-export { decodeText, extractCredential } from './typed-text.ts'
+export { checkJsonText, decodeText, decodeTextFile, extractCredential } from './typed-text.ts'
 export { lockDataDirectory } from './volumes/take-directory.ts'
 export { warnOnce } from './warn-once.ts'

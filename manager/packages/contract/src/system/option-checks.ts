@@ -5,7 +5,6 @@ import {
   checkNotPolluted,
   DIRECTORY,
   describeType,
-  describeWrongText,
   hideCredentials,
   isBytes,
   isThenable,
@@ -48,7 +47,7 @@ function describeOptionType(value: unknown): string {
 /** Says what is wrong with a value. Where its type is right, that is its form, or its first wrong item or member. */
 function describeWrongValue(value: unknown, isExpected: ValueCheck): string {
   const type = describeOptionType(value)
-  if (isString(value) && ['a', '/a'].some(isExpected)) return describeWrongText(value, isExpected) ?? 'another string'
+  if (type === 'a string' && ['a', '/a'].some(isExpected)) return 'another string'
   if (type === 'a number' && isExpected(1)) return 'too large a number'
   if (type === 'a list' && isExpected(['a'])) {
     const items = Array.from(value as readonly unknown[])

@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, openSync, readSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ClusterError, errorCodeOf } from '../errors.ts'
-import { decodeText } from './typed-text.ts'
+import { decodeTextFile } from './typed-text.ts'
 import { acceptKeyModeSetByMount } from './volumes/mounted-key.ts'
 
 /** The default size limit for a file that is read. PEM files and keys are far smaller. */
@@ -101,7 +101,7 @@ export function readSecretFile(path: string, name: string): Uint8Array {
  * @param read - Reads the file. By default, a file that is open to all users is refused.
  */
 export function readSecretLine(path: string, name: string, read: typeof readSecretFile = readSecretFile): string {
-  const [line = '', ...more] = decodeText(read(path, name))
+  const [line = '', ...more] = decodeTextFile(read(path, name), name)
     .split(/[\r\n]+/)
     .filter((each) => each.trim() !== '')
   if (more.length === 0) return line.trimEnd()

@@ -16,12 +16,7 @@ export const createWrapperForParsedUnlockKey = (key: UnlockKey): DerivedKeyWrapp
  * input bytes are wiped.
  */
 export function createWrapperFromUnlockKeyInput(unlockKey: Uint8Array): DerivedKeyWrapper {
-  let text: string
-  try {
-    text = new TextDecoder('utf-8', { fatal: true }).decode(unlockKey).trim()
-  } catch {
-    text = ''
-  }
+  const text = new TextDecoder().decode(unlockKey).trim()
   unlockKey.fill(0)
   using key = parseUnlockKey(text)
   return createWrapperForParsedUnlockKey(key)

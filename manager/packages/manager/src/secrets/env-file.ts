@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { isEmptyValue } from '@leastwise/base'
-import { ClusterError, decodeText, MAX_ENV_FILE_BYTES } from '@leastwise/contract'
+import { ClusterError, decodeTextFile, MAX_ENV_FILE_BYTES } from '@leastwise/contract'
 import { MAX_SECRET_BYTES, SecretsError } from '@leastwise/secrets/internal'
 
 /** One variable of an .env file. */
@@ -49,12 +49,13 @@ function isCutByComment(statement: string, value: string): boolean {
  * Reads an .env file with `dotenv`. If two variables have the same name, the later one is used. The file is parsed one
  * statement at a time, because `dotenv` skips what it cannot read, and gives no line numbers.
  *
- * @throws ClusterError `USAGE` with the numbers of the unreadable lines. The message omits the content of those lines,
- * which may be a secret.
+ * @throws ClusterError `USAGE` if the file is not UTF-8, or with the numbers of the unreadable lines. The message omits
+ * the content of those lines, which may be a secret.
  */
 export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[]> {
   if (bytes.length > MAX_ENV_FILE_BYTES)
     throw new ClusterError('INPUT_TOO_LARGE', `an .env file has at most ${MAX_ENV_FILE_BYTES} bytes; split the file`)
+  const content = decodeTextFile(bytes, 'the .env file').replace(/\r\n?/g, '\n')
   const { parse } = (await import('dotenv')).default
   const entries = new Map<string, EnvEntry>()
   const withValue = new Set<string>()
@@ -62,12 +63,12 @@ export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[
   let line = 1
   let count = 0
   try {
-    for (const [statement] of `${decodeText(bytes).replace(/\r\n?/g, '\n')}\n`.matchAll(STATEMENT_PATTERN)) {
+    for (const [statement] of `${content}\n`.matchAll(STATEMENT_PATTERN)) {
       const text = statement.trim()
       if (text !== '' && !text.startsWith('#')) {
         const [found, ...more] = Object.entries(parse(text))
-        // A value with the character U+FFFD is refused, because it would be stored damaged. The decoder inserts that
-        // character for bytes that are not valid in the file's encoding.
+        // A value with the character U+FFFD is refused, because it would be stored damaged. A caller who has read the
+        // file as a string has that character for each byte that is not UTF-8.
         if (found === undefined || more.length > 0 || found[1].includes('\uFFFD')) unreadable.push(line)
         else {
           const [name, value] = found
@@ -89,6 +90,6 @@ export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[
   if (unreadable.length === 0) return [...entries.values()]
   throw new ClusterError(
     'USAGE',
-    `these lines of the .env file are not NAME=VALUE in UTF-8 or UTF-16: ${formatShortList(unreadable)}; correct them, and put a value of several lines in quotes`,
+    `these lines of the .env file are not NAME=VALUE in UTF-8: ${formatShortList(unreadable)}; correct them, and put a value of several lines in quotes`,
   )
 }

@@ -26,5 +26,7 @@ export async function readCredentialFile(
   const bytes = read(path, name)
   const text = decodeText(bytes)
   bytes.fill(0)
+  // A comment in Latin-1 does no harm. A part in UTF-16 would be left out, or be taken for a wrong credential.
+  if (text.includes('\0')) throw new ClusterError('USAGE', `${name} has a zero byte; save it as UTF-8`)
   return text
 }

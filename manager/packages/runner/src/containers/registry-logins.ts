@@ -1,5 +1,5 @@
 import type { RegistryLogin } from '@leastwise/agent'
-import { ClusterError, decodeText, warnOnce } from '@leastwise/contract'
+import { ClusterError, checkJsonText, decodeTextFile, warnOnce } from '@leastwise/contract'
 import { readSecretFile } from '@leastwise/contract/read-file'
 import { parseImage } from '@leastwise/trust'
 import { askCredentialHelper } from './credential-helper.ts'
@@ -49,17 +49,17 @@ const entriesOf = (value: unknown): readonly (readonly [string, unknown])[] =>
   typeof value === 'object' && value !== null ? Object.entries(value) : []
 
 function readLoginFile(path: string) {
-  const file = parseJsonOrNull(decodeText(readSecretFile(path, LOGINS_FILE_DESCRIPTION)))
+  const text = decodeTextFile(readSecretFile(path, LOGINS_FILE_DESCRIPTION), LOGINS_FILE_DESCRIPTION)
+  const file = parseJsonOrNull(text)
+  // Docker accepts a field that occurs twice. So the strict parser only names the line of a mistake.
+  if (file === null) checkJsonText(text, LOGINS_FILE_DESCRIPTION)
   const [auths, store] = [getNestedField(file, 'auths'), textIn(file, 'credsStore')]
   const helpers = entriesOf(getNestedField(file, 'credHelpers'))
   // The older `.dockercfg` has its entries at the top.
   const given =
     auths === undefined ? entriesOf(file).filter(([, entry]) => parseLogin(entry) !== null) : entriesOf(auths)
   if ((typeof auths !== 'object' || auths === null) && given.length + helpers.length === 0 && store === '')
-    throw new ClusterError(
-      'USAGE',
-      `${LOGINS_FILE_DESCRIPTION} is not JSON, or has no "auths"; name a config.json of docker login`,
-    )
+    throw new ClusterError('USAGE', `${LOGINS_FILE_DESCRIPTION} has no "auths"; name a config.json of docker login`)
   const entries = new Map<string, RegistryEntry>()
   for (const [key, entry] of given) {
     const [host, login] = [registryHostOf(key), parseLogin(entry)]

@@ -55,16 +55,15 @@ describe('a CI job with a join rule for operators', { timeout: 60_000 }, () => {
     await expect((await logIn()).secrets.create({ name: 'key', value: 'a' })).rejects.toThrowCode('NOT_ALLOWED')
   })
 
-  it('runs several commands with one JWT file, also in UTF-16 or with a byte order mark', async () => {
+  it('runs several commands with one JWT file, also with a byte order mark', async () => {
     const { address, cluster, data, newJwt, newPath } = await openWithRule()
     const [file, text] = [newPath(), `\uFEFF${newJwt()}\r\n`]
     const flags = ['--manager', address, '--cluster', cluster, '--rule', 'deploy', '--jwt-file', file, '--json']
-    for (const encoding of ['utf8', 'utf16le'] as const) {
-      writeFileSync(file, text, encoding)
-      expect(answerOf(await operate(['secret', 'create', encoding, ...flags], 'birch'))).toMatchObject({
-        zones: ['api'],
-      })
-    }
+    writeFileSync(file, text, 'utf16le')
+    expect((await operate(['secret', 'ls', ...flags])).stderr).toContain('the JWT file is not UTF-8')
+    writeFileSync(file, text)
+    for (const name of ['first', 'second'])
+      expect(answerOf(await operate(['secret', 'create', name, ...flags], 'birch'))).toMatchObject({ zones: ['api'] })
     expect(refusalCode(await operate(['secret', 'ls', '--data', data, ...flags.slice(2)]))).toBe('USAGE')
     expect((await operate(['operator', 'ls', '--data', data])).stdout).toMatch(/zone:api +rule:deploy/)
   })

@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto'
 import { errorCodeOf } from '../../errors/coded-errors.ts'
 import type { KeyWrapper } from '../../ports.ts'
-import { describeConversion } from '../../text/text-conversion.ts'
+import { CONVERTED_OR_DAMAGED } from '../../text/typed-text.ts'
 import { BOX_KEY_BYTES, openBox, sealBox, sealList } from '../block/aes-box.ts'
 import { inSlices } from '../block/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
@@ -117,7 +117,7 @@ export function damaged(block: Block): Error {
   const problem = `${labelOf(block)} is damaged or was changed`
   const message =
     block.store === null
-      ? `the file ${problem}; restore it from a backup`
+      ? `the file ${problem}; ${CONVERTED_OR_DAMAGED}`
       : `${problem}, perhaps by a driver that changes bytes or a column that cuts long records; run checkStore, and then follow docs/operations/outages.md#repair-a-damaged-state or restore it from a backup`
   return new block.Refusal('STATE_FILE_DAMAGED', message)
 }
@@ -184,10 +184,10 @@ async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFil
   return { header, records, isComplete: tail.length === 0 }
 }
 
-/** Reads and authenticates a state file. If the file is empty or was converted as text, the error says so. */
+/** Reads and authenticates a state file. If the file is empty, the error says so. */
 export const decodeStateFile = async (block: Block, bytes: Buffer): Promise<DecodedStateFile> =>
   await decodeLines(block, bytes).catch((error: unknown) => {
-    const knownCause = bytes.length === 0 ? 'is empty; restore it from a backup' : describeConversion(bytes)
-    const problem = errorCodeOf(error) === 'STATE_FILE_DAMAGED' ? knownCause : null
-    throw problem === null ? error : new block.Refusal('STATE_FILE_DAMAGED', `the file ${labelOf(block)} ${problem}`)
+    const isEmpty = bytes.length === 0 && errorCodeOf(error) === 'STATE_FILE_DAMAGED'
+    if (!isEmpty) throw error
+    throw new block.Refusal('STATE_FILE_DAMAGED', `the file ${labelOf(block)} is empty; restore it from a backup`)
   })

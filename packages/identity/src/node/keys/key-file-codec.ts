@@ -6,7 +6,7 @@
 
 import { Buffer } from 'node:buffer'
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
-import { checkBytes, checkString } from '@leastwise/base'
+import { CONVERTED_OR_DAMAGED, checkBytes, checkString } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import type { RandomSource } from '../../ports.ts'
 import { type KeyFileContent, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
@@ -92,7 +92,7 @@ export function encodeKeyFile(file: SealedKeyFile): Uint8Array<ArrayBuffer> {
 const malformed = (): IdentityError =>
   new IdentityError(
     'KEY_FILE_MALFORMED',
-    'the key file is not in its format, or is damaged; restore it from a backup; a worker can also get a new identity with a join token, after you delete the file',
+    `the key file is not in its format, or is damaged; ${CONVERTED_OR_DAMAGED}; a worker can also get a new identity with a join token, after you delete the file`,
   )
 
 function bytesOf(value: unknown): Uint8Array<ArrayBuffer> {

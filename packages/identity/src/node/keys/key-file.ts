@@ -10,9 +10,7 @@ import {
   BOOLEAN,
   copyWithKeys,
   createSerialQueue,
-  describeConversion,
   equalBytes,
-  errorCodeOf,
   OBJECT,
   optional,
   RANDOM,
@@ -169,13 +167,7 @@ async function readSealed(files: Files, path: string): Promise<(SealedKeyFile & 
       `the key file has more than ${MAX_KEY_FILE_BYTES} bytes, so it is invalid; restore it from a backup`,
     )
   }
-  try {
-    return { ...decodeKeyFile(storedFile.bytes), digest: digestOf(storedFile.bytes) }
-  } catch (error) {
-    // If a tool has converted the file, such as its line ends, the message says so.
-    const problem = errorCodeOf(error) === 'KEY_FILE_MALFORMED' ? describeConversion(storedFile.bytes) : null
-    throw problem === null ? error : new IdentityError('KEY_FILE_MALFORMED', `the key file ${problem}`)
-  }
+  return { ...decodeKeyFile(storedFile.bytes), digest: digestOf(storedFile.bytes) }
 }
 
 /** Whether another writer has replaced the file. A new mode or a damaged content does not count. */

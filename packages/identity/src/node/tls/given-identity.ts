@@ -1,7 +1,7 @@
 // Accepts certificates in each form that an application may have, and gives Node's TLS the one form that it reads
 // correctly.
 
-import { decodeText, wrongArgument } from '@leastwise/base'
+import { decodeText, hasUtf16Pem, wrongArgument } from '@leastwise/base'
 import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '../../pem/pem-file.ts'
 import type { GivenKey } from '../keys/given-key.ts'
 
@@ -29,7 +29,7 @@ export function pemForTls(certificates: CertificatesInput): string {
   // The caller refuses what has no certificates, with its own error.
   if (!isX509Input(input)) return input as string
   const file = fileOf(input)
-  const text = typeof file === 'string' ? file : decodeText(file)
+  const text = decodeText(file)
   try {
     // A text that TLS reads differently stays unchanged, so that TLS decides what it trusts. So does a text that cannot
     // be parsed. A file in DER is converted even if its bytes happen to match the pattern.
@@ -47,5 +47,6 @@ const CERTIFICATE_BLOCK = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]+--
  */
 export function checkHasCertificate(name: string, pem: unknown): void {
   if (typeof pem !== 'string') throw wrongArgument(name, 'certificates in PEM', pem)
+  if (hasUtf16Pem(pem)) throw new TypeError(`${name} is not UTF-8; save it as UTF-8`)
   if (!CERTIFICATE_BLOCK.test(pem)) throw new TypeError(`${name} has no certificate; give the content of its PEM file`)
 }

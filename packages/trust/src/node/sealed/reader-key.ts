@@ -38,7 +38,10 @@ export const formatReaderKey = (zone: string, root: string, identity: string): s
   `# Leastwise reader key. Keep it secret, and away from managers.\n# zone: ${zone}\n# root: ${root}\n${identity}\n`
 
 const invalid = (problem: string): TrustError =>
-  new TrustError('READER_KEY_INVALID', `the reader key ${problem}; give the whole key, with its comment lines`)
+  new TrustError(
+    'READER_KEY_INVALID',
+    `the reader key ${problem}; give the whole key, with its comment lines, in UTF-8`,
+  )
 
 /** Finds one part of a key. The line breaks may have become spaces, or `\n` in two characters. */
 function findPart(text: string, pattern: RegExp, part: string): string {
@@ -49,13 +52,13 @@ function findPart(text: string, pattern: RegExp, part: string): string {
 }
 
 /**
- * Parses a reader key, as a publisher's `addReader` returns it. Bytes may be UTF-8 or UTF-16.
+ * Parses a reader key, as a publisher's `addReader` returns it. Bytes must be UTF-8.
  *
  * @throws {@link TrustError} `READER_KEY_INVALID`
  */
 export async function openReaderKey(file: string | Uint8Array): Promise<ReaderKey> {
   if (file.length > MAX_READER_KEY_BYTES) throw invalid('is too large')
-  const text = typeof file === 'string' ? file : decodeText(file)
+  const text = decodeText(file)
   const identity = findPart(text, /(AGE-SECRET-KEY-1[0-9A-Z]*)/gi, 'line AGE-SECRET-KEY-1').toUpperCase()
   const zone = findPart(text, /#\s*zone:[ \t]*([a-z][0-9a-z-]{0,39})/gi, 'line with its zone').toLowerCase()
   const root = findPart(text, /#\s*root:[ \t]*([0-9a-f]{64})\b/gi, 'line with its root').toLowerCase()

@@ -1,6 +1,6 @@
 import { createPublicKey, type JsonWebKey } from 'node:crypto'
 import { isAbsolute } from 'node:path'
-import { ClusterError, type NewJoinRule, parseNodeLabels } from '@leastwise/contract'
+import { ClusterError, checkJsonText, type NewJoinRule, parseNodeLabels } from '@leastwise/contract'
 import { MAX_NODES, parseZone } from '@leastwise/identity/internal'
 import { JOIN_RULE_NAME_PATTERN } from '@leastwise/peer'
 import type { JoinRule } from '../../state/parts/identity/join-rules.ts'
@@ -128,6 +128,7 @@ const keyTypeOf = (key: JsonWebKey): string | null =>
 function normalizeJwks(text: string): string {
   if (Buffer.byteLength(text) > MAX_STORED_JWKS_BYTES)
     throw usageError(`the keys have more than ${MAX_STORED_JWKS_BYTES} bytes; leave out those that are not in use`)
+  checkJsonText(text.trim(), 'the JWK Set')
   try {
     const { keys } = JSON.parse(text.trim()) as { readonly keys: readonly JsonWebKey[] }
     const types = keys.map(keyTypeOf)
@@ -137,7 +138,7 @@ function normalizeJwks(text: string): string {
     )
       return JSON.stringify({ keys })
   } catch {
-    // The parser's error is discarded, because its message would quote the input.
+    // The error is discarded, because its message could quote the input.
   }
   throw usageError("the keys are not a JWK Set of public RSA or EC keys; give the document at the issuer's jwks_uri")
 }

@@ -14,8 +14,10 @@ export async function fetchToken(token: FetchToken, stopped: AbortSignal | undef
   signal.throwIfAborted()
   const fetchedToken = await awaitUnlessAborted(Promise.resolve(token({ signal })), signal)
   checkArgument('openIdentity', 'the result of token', fetchedToken, STRING_OR_BYTES)
-  const untrimmedText = typeof fetchedToken === 'string' ? fetchedToken : decodeText(fetchedToken)
-  const text = untrimmedText.trim()
+  const text = decodeText(fetchedToken).trim()
+  // The text may be any credential, so only the server would notice UTF-16, and could not name the cause.
+  if (text.includes('\0'))
+    throw new IdentityError('TOKEN_MALFORMED', 'the result of token has a zero byte; save its file as UTF-8')
   if (text === '')
     throw new IdentityError(
       'TOKEN_MALFORMED',

@@ -157,7 +157,9 @@ function allowedIn(path: string): ReadonlySet<string> {
   }
   const allowed = readAllowed(text)
   if (typeof allowed !== 'number') return allowed
-  throw new UsageError(`line ${allowed} of the file of --allow is not a fingerprint followed by a reason; see --help`)
+  throw new UsageError(
+    `line ${allowed} of the file of --allow is not a fingerprint followed by a reason, in UTF-8; see --help`,
+  )
 }
 
 /** Finds leaks in piped input, and yields them as the input arrives. */
