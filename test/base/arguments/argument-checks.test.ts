@@ -1,10 +1,8 @@
 import { runInNewContext } from 'node:vm'
 import {
   checkArray,
-  checkBigint,
   checkBytes,
   checkEpochMs,
-  checkFunction,
   checkNumber,
   checkObject,
   checkOneOf,
@@ -27,10 +25,8 @@ const CASES: readonly (readonly [string, Check, valid: readonly unknown[], wrong
   ['checkEpochMs', checkEpochMs, [0, 1.5, -1], [new Date(0), '1', 1n, Number.NaN, Number.POSITIVE_INFINITY]],
   ['checkNumber', checkNumber, [0, 1.5, -1], ['1', Number.NaN]],
   ['checkWholeNumber', checkWholeNumber, [0, 7], [-1, 1.5, '1', 1n, 2 ** 53]],
-  ['checkBigint', checkBigint, [0n], [0, '0']],
   ['checkArray', checkArray, [[]], ['ab', new Set(), new Uint8Array(1)]],
   ['checkObject', checkObject, [{}, Object.create(null)], [[], 'a']],
-  ['checkFunction', checkFunction, [Math.max], [{}]],
   ['checkOneOf', checkRole, ['worker'], ['Worker', ['worker'], 0]],
 ]
 

@@ -1,10 +1,11 @@
 // The server's record of evicted nodes and certificates, from which it signs the lists for its peers. A command can
 // add or extend an eviction, but not withdraw it. The sequence number only grows, so peers can recognize an old list.
 
-import { checkNumberType, checkOneOf, concatBytes, copyArgument, equalBytes } from '@leastwise/base'
+import { checkOneOf, concatBytes, copyArgument, equalBytes } from '@leastwise/base'
 import { type Buckets, bucketOf, emptyBuckets, occupied, withBuckets } from '../collections/buckets.ts'
 import { IdentityError } from '../errors.ts'
-import { checkCommand } from '../helpers/argument-checks.ts'
+import { readCommand } from '../helpers/read-command.ts'
+import { ANY_NUMBER } from '../helpers/rules.ts'
 import type { Decider } from '../ports.ts'
 import { type Eviction, placeOf, targetOf } from './eviction.ts'
 import { byTarget, checkEviction, encodeEviction, entriesOf, readEviction, untilOf } from './eviction-codec.ts'
@@ -151,7 +152,7 @@ function forgetEnded(book: EvictionBook, now: number): readonly EvictionEvent[] 
 }
 
 function decide(book: EvictionBook, command: EvictionCommand): readonly EvictionEvent[] {
-  checkCommand(command, { add: {}, restored: {}, 'forget-ended': { now: checkNumberType } })
+  readCommand(command, { add: {}, restored: {}, 'forget-ended': { now: ANY_NUMBER } })
   switch (command.type) {
     case 'add':
       return addEvictions(book, command.evictions)

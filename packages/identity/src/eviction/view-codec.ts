@@ -1,7 +1,8 @@
+import { checkArgument } from '@leastwise/base'
 import type { ClusterId } from '../certificate/node-identity.ts'
 import { BUCKETS, emptyBuckets, occupied, withBuckets } from '../collections/buckets.ts'
 import { IdentityError } from '../errors.ts'
-import { checkClusterId } from '../helpers/argument-checks.ts'
+import { CLUSTER_ID } from '../helpers/rules.ts'
 import type { Digest } from '../ports.ts'
 import { MAX_EVICTIONS } from './eviction-book.ts'
 import type { EvictionView } from './eviction-view.ts'
@@ -34,7 +35,7 @@ const isNumber = (value: number): boolean => Number.isSafeInteger(value) && valu
  */
 export function encodeEvictionView(view: EvictionView, clusterId: ClusterId, digest: Digest): Uint8Array<ArrayBuffer> {
   const { sequence, validUntil, set } = view
-  checkClusterId('clusterId', clusterId)
+  checkArgument('encodeEvictionView', 'clusterId', clusterId, CLUSTER_ID)
   if (!isNumber(sequence) || !isNumber(validUntil) || set.size > 2 * MAX_EVICTIONS)
     throw new RangeError('the eviction view must have a valid sequence and validUntil, and a size within the limit')
   const buckets = [...occupied(set.buckets)]

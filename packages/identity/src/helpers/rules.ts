@@ -48,6 +48,15 @@ export const TIME: Rule = {
   test: (time) => Number.isFinite(tagOf(time) === 'Date' ? Number(time) : time),
 }
 
+/** The end of a period, which may be `Infinity`. */
+export const END_TIME: Rule = numberRule('a number of milliseconds since 1970', (time) => !Number.isNaN(time))
+
+/** A text, or a number such as the id of a row. */
+export const STRING_OR_NUMBER: Rule = {
+  expected: 'a string',
+  test: (value) => typeof value === 'string' || typeof value === 'bigint' || Number.isFinite(value),
+}
+
 /** The time of a new certificate. The call refuses a number that is not finite, as it does a wrong lifetime. */
 export const ISSUING_TIME: Rule = {
   expected: 'a number of milliseconds since 1970, or a function that returns one',

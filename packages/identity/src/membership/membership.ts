@@ -1,24 +1,11 @@
 // The cluster's record of its nodes: who has joined, with which role, and who is evicted. An evicted id cannot return
 // while a certificate of it may be valid, and the last manager cannot be removed. `node-certificates.ts` has renewals.
 
-import {
-  checkComparableTime,
-  checkEpochMs,
-  checkNumber,
-  checkOneOf,
-  checkString,
-  checkStringOrNumber,
-} from '@leastwise/base'
+import { checkString, NUMBER, oneOf, optional, STRING } from '@leastwise/base'
 import { valuesOf, withEntry, withoutEntry } from '../collections/sharded-map.ts'
 import { IdentityError } from '../errors.ts'
-import {
-  type CommandChecks,
-  checkCommand,
-  checkNodeId,
-  checkRole,
-  checkZone,
-  optional,
-} from '../helpers/argument-checks.ts'
+import { type CommandRules, readCommand } from '../helpers/read-command.ts'
+import { END_TIME, NODE_ID, ROLE, STRING_OR_NUMBER, TIME, ZONE } from '../helpers/rules.ts'
 import type { Decider } from '../ports.ts'
 import { evictedNode, knownNode } from './known-node.ts'
 import type { MembershipCommand, MembershipEvent } from './membership-events.ts'
@@ -147,38 +134,37 @@ function prune(state: Membership, now: number): readonly MembershipEvent[] {
   return events
 }
 
-const createChecks = (): CommandChecks<MembershipCommand> => ({
+const COMMAND_RULES: CommandRules<MembershipCommand> = {
   admit: {
-    nodeId: checkNodeId,
-    role: checkRole,
-    csr: checkString,
-    publicKeyHash: checkString,
-    availability: optional((name, value) => checkOneOf(name, value, ['active', 'pause', 'drain'])),
-    zone: optional(checkZone),
-    tokenId: optional(checkStringOrNumber),
-    removeAfterMs: optional(checkNumber),
-    now: checkEpochMs,
+    nodeId: NODE_ID,
+    role: ROLE,
+    csr: STRING,
+    publicKeyHash: STRING,
+    availability: optional(oneOf('active', 'pause', 'drain')),
+    zone: optional(ZONE),
+    tokenId: optional(STRING_OR_NUMBER),
+    removeAfterMs: optional(NUMBER),
+    now: TIME,
   },
-  'request-renewal': { nodeId: checkString, now: optional(checkEpochMs) },
-  renew: { nodeId: checkString, csr: checkString, publicKeyHash: checkString, now: optional(checkEpochMs) },
+  'request-renewal': { nodeId: STRING, now: optional(TIME) },
+  renew: { nodeId: STRING, csr: STRING, publicKeyHash: STRING, now: optional(TIME) },
   'record-certificate': {
-    nodeId: checkString,
-    csr: checkString,
-    certificate: checkString,
-    serial: checkStringOrNumber,
-    notAfter: checkEpochMs,
-    fingerprint: optional(checkString),
-    now: optional(checkEpochMs),
+    nodeId: STRING,
+    csr: STRING,
+    certificate: STRING,
+    serial: STRING_OR_NUMBER,
+    notAfter: TIME,
+    fingerprint: optional(STRING),
+    now: optional(TIME),
   },
-  'use-certificate': { nodeId: checkString },
-  'set-role': { nodeId: checkString, role: checkRole, now: checkEpochMs },
-  evict: { nodeId: checkString, reason: checkStringOrNumber, now: checkEpochMs, until: optional(checkComparableTime) },
-  prune: { now: checkComparableTime },
-})
-const CHECKS = /* @__PURE__ */ createChecks()
+  'use-certificate': { nodeId: STRING },
+  'set-role': { nodeId: STRING, role: ROLE, now: TIME },
+  evict: { nodeId: STRING, reason: STRING_OR_NUMBER, now: TIME, until: optional(END_TIME) },
+  prune: { now: END_TIME },
+}
 
 function decide(state: Membership, givenCommand: MembershipCommand): readonly MembershipEvent[] {
-  const command = checkCommand(givenCommand, CHECKS)
+  const command = readCommand(givenCommand, COMMAND_RULES)
   switch (command.type) {
     case 'admit':
       return admit(state, command)

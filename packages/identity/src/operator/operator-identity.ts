@@ -1,7 +1,8 @@
+import { checkArgument } from '@leastwise/base'
 import { type DistinguishedName, encodeHolder, holderOf } from '../certificate/name.ts'
 import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from '../certificate/node-identity.ts'
 import { IdentityError } from '../errors.ts'
-import { checkClusterId, checkNodeId } from '../helpers/argument-checks.ts'
+import { CLUSTER_ID, NODE_ID } from '../helpers/rules.ts'
 
 /** The identity in the subject of an operator's certificate: `O=cluster, OU=leastwise-operator, CN=operator`. */
 export interface OperatorSubject {
@@ -48,6 +49,6 @@ export const encodeOperatorSubject = ({ clusterId, operatorId }: OperatorSubject
  * @throws TypeError if an id is not valid.
  */
 export function checkOperatorSubject({ clusterId, operatorId }: OperatorSubject): void {
-  checkClusterId('clusterId', clusterId)
-  checkNodeId('operatorId', operatorId)
+  checkArgument('the operator', 'clusterId', clusterId, CLUSTER_ID)
+  checkArgument('the operator', 'operatorId', operatorId, NODE_ID)
 }

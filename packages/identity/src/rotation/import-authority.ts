@@ -22,7 +22,6 @@ import {
 } from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'
 import { IdentityError } from '../errors.ts'
-import { checkRootKey } from '../helpers/argument-checks.ts'
 import { atTime, inWords } from '../helpers/duration.ts'
 import { LIST, SIGNER, TIME } from '../helpers/rules.ts'
 import { isKeyOf } from '../issuing/authority.ts'
@@ -30,6 +29,7 @@ import { keyMismatch } from '../issuing/signer-check.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'
 import { namesIssuer } from '../verifying/path.ts'
 import { parseTrustBundle, verifyTrustBundleRoots } from '../verifying/trust-bundle.ts'
+import { checkRootKey } from './check-root-key.ts'
 import type { AuthorityRoot } from './rotation-state.ts'
 
 /** Options of {@link importAuthority}: an existing root or intermediate, and its key. */

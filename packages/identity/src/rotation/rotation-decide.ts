@@ -1,7 +1,7 @@
 import { checkNumberType, checkString, copyArgument, copyData } from '@leastwise/base'
 import { parseCertificate } from '../certificate/certificate.ts'
 import { IdentityError, type IdentityErrorCode } from '../errors.ts'
-import { checkRootKey } from '../helpers/argument-checks.ts'
+import { checkRootKey } from './check-root-key.ts'
 import { checkTarget } from './check-target.ts'
 import type { FoundedAuthority } from './founded.ts'
 import { checkMembers, memberList, membersOf } from './members-behind.ts'
