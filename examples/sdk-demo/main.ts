@@ -14,11 +14,11 @@ would write. The other lines show what came of it in this run.`
 
 const WITHOUT_TMPFS = `
 Not shown: running jobs, and their secrets as files. They need Linux with a
-tmpfs. To develop without one, see docs/blocks/laptops.md.`
+tmpfs. To develop without one, see docs/guides/programs.md#develop-on-a-laptop.`
 
 const WITHOUT_ISOLATION = `
 Not shown: the isolation of jobs, which ran as plain child processes here.
-It needs root or user namespaces: see docs/reference/systems.md.`
+It needs root or user namespaces: see docs/guides/programs.md#systems-and-runtimes.`
 
 const WITHOUT_SIGNED_JOBS = `
 Not shown: step 7, in which a worker refuses the job of a compromised server.
@@ -27,7 +27,7 @@ That worker must isolate its programs: see docs/guides/signed-jobs.md.`
 const WAY_ON = `
 All checks have passed.
 Read the program:   examples/job-runner
-Build it yourself:  docs/guides/job-runner.md
+Build it yourself:  docs/tutorial.md
 Sign your jobs:     docs/guides/signed-jobs.md`
 
 async function findTmpfs(): Promise<boolean> {

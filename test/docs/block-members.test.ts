@@ -7,14 +7,18 @@ import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 
-/** The further guides of a block, by its first page. */
-const FURTHER_PAGES: Readonly<Record<string, readonly string[]>> = {
-  ca: ['nodes', 'sign-requests', 'root-rotation', 'host-certificates', 'crl', '../guides/pure-calls'],
-  identity: ['serve-https', 'grpc-and-fetch', 'host-certificates', '../guides/pure-calls'],
+/** The guides of each block. */
+const GUIDES: Readonly<Record<string, readonly string[]>> = {
+  ca: ['ca', 'nodes', 'other-software', 'pure-calls'],
+  tokens: ['nodes'],
+  secrets: ['secrets'],
+  identity: ['nodes', 'mutual-tls', 'other-software', 'pure-calls'],
+  journal: ['journals'],
+  raft: ['raft'],
 }
 
 const readGuide = (page: string): string =>
-  readFileSync(join(import.meta.dirname, `../../docs/blocks/${page}.md`), 'utf8')
+  readFileSync(join(import.meta.dirname, `../../docs/guides/${page}.md`), 'utf8')
 
 it('each member of a block appears on its pages of the manual', async () => {
   const unlockKey = generateUnlockKey()
@@ -26,12 +30,12 @@ it('each member of a block appears on its pages of the manual', async () => {
   await using journal = await openJournal({ ...shared, initial: 0, evolve: (sum: number) => sum + 1 })
   await using raft = await openRaftStorage({ directory: tempDir(), unlockKey })
 
-  const blocks = { ca, 'join-tokens': tokens, secrets, identity, '../guides/journals': journal, '../guides/raft': raft }
-  const missing = Object.entries(blocks).flatMap(([page, block]) => {
-    const text = [page, ...(FURTHER_PAGES[page] ?? [])].map(readGuide).join('\n')
+  const blocks = { ca, tokens, secrets, identity, journal, raft }
+  const missing = Object.entries(blocks).flatMap(([blockName, block]) => {
+    const text = GUIDES[blockName]!.map(readGuide).join('\n')
     const members = Object.keys(block)
     expect(members).toContain('close')
-    return members.filter((name) => !new RegExp(`[\`.]${name}\\b`).test(text)).map((name) => `${page}: ${name}`)
+    return members.filter((name) => !new RegExp(`[\`.]${name}\\b`).test(text)).map((name) => `${blockName}: ${name}`)
   })
   expect(missing).toEqual([])
 })

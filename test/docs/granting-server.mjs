@@ -1,4 +1,4 @@
-// The server that docs/blocks/containers.md assumes. It grants one task to each worker that joins.
+// The server that docs/operations/deploy.md assumes. It grants one task to each worker that joins.
 import { writeFileSync } from 'node:fs'
 import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
 import { openSecrets } from 'leastwise/secrets/node'

@@ -9,7 +9,7 @@ import { expect, it } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { blocks } from './blocks.ts'
 
-const GUIDE = readFileSync(resolve(import.meta.dirname, '../../docs/blocks/websockets.md'), 'utf8')
+const GUIDE = readFileSync(resolve(import.meta.dirname, '../../examples/recipes/websockets.md'), 'utf8')
 const PATIENT = { timeout: 60_000 }
 
 type KeepConnected = (options: object) => Promise<() => void>

@@ -6,8 +6,9 @@ import { ROOT } from '../architecture/repository.ts'
 
 const PAGES = [
   'README.md',
+  'docs/tutorial.md',
   ...['identity', 'raftlog', 'secrets', 'tokens'].map((name) => `packages/${name}/README.md`),
-  ...['docs/blocks', 'docs/guides'].flatMap((folder) =>
+  ...['docs/guides', 'docs/operations', 'examples/recipes'].flatMap((folder) =>
     readdirSync(join(ROOT, folder)).map((name) => `${folder}/${name}`),
   ),
 ]

@@ -20,7 +20,7 @@ interface JwtRecipe {
 }
 
 async function importJwtRecipe(): Promise<JwtRecipe> {
-  const page = readFileSync(join(import.meta.dirname, '../../docs/blocks/temporary-nodes.md'), 'utf8')
+  const page = readFileSync(join(import.meta.dirname, '../../examples/recipes/ci-jwt.md'), 'utf8')
   const { text } = blocks(page).find(({ flags }) => flags[0] === 'accept-jwts.mjs')!
   const [file, jose] = [join(tempDir(), 'recipe.mjs'), pathToFileURL(createRequire(import.meta.url).resolve('jose'))]
   writeFileSync(file, text.replace("'jose'", JSON.stringify(jose)))

@@ -6,7 +6,7 @@ import { readText } from '../portable.mjs'
 /** Matches a block of code, which stays as it is, or a link to a file of the repository. */
 const CODE_OR_LINK = /^```[\s\S]*?^```|!?\[((?:`[^`\n]*`|[^[\]`\n])*)\]\((?!\w+:|#)([^)#\s]+)(#[^)\s]*)?\)/gm
 
-const INSTALL = 'docs/blocks/one-package.md'
+const INSTALL = 'docs/operations/deploy.md'
 /** Each block refers to these pages for its codes, its limits and its attackers. */
 const SHARED = ['errors', 'limits', 'threat-model'].map((page) => `docs/reference/${page}.md`)
 /** It has the calls and types that several packages have. */
@@ -20,7 +20,8 @@ const OTHER_PAGES = '\nThe other pages of the manual are in the folder `docs` of
  */
 export function ownPages(root, name) {
   const readme = `packages/${name}/README.md`
-  const read = (page) => readText(root, page).replace('../../README.md#install', `../../${INSTALL}`)
+  const read = (page) =>
+    readText(root, page).replace('../../README.md#install', `../../${INSTALL}#install-one-package-alone`)
   const targetOf = (page, path) => posix.join(posix.dirname(page), path)
   const linksOf = (page) =>
     [...read(page).matchAll(CODE_OR_LINK)].flatMap(([, , path]) => (path === undefined ? [] : targetOf(page, path)))
@@ -28,7 +29,7 @@ export function ownPages(root, name) {
     .filter((file) => new RegExp(`^${name}(-node|-web|-x509)?(-parts)?\\.md$`).test(file))
     .map((file) => `docs/api/${file}`)
   const manualLinksOf = (page) => linksOf(page).filter((target) => /^docs\/.+\.md$/.test(target))
-  const isOfBlock = (page) => /^docs\/(blocks|guides)\//.test(page) && page !== INSTALL
+  const isOfBlock = (page) => page.startsWith('docs/guides/')
   const topics = manualLinksOf(readme)
   const blocks = new Set(topics.filter(isOfBlock))
   const needed = [...blocks].flatMap(manualLinksOf)

@@ -11,7 +11,7 @@ function linesAboutSessions(page: string): readonly string[] {
 }
 
 it("the recipe for tasks resumes no TLS session, as the SDK's recipe for a CRL", () => {
-  const ofSdk = linesAboutSessions('blocks/crl.md')
+  const ofSdk = linesAboutSessions('guides/other-software.md')
   expect(ofSdk).not.toEqual([])
   expect(linesAboutSessions('manager/guides/task-identity.md')).toEqual(ofSdk)
 })

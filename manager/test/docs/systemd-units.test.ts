@@ -13,7 +13,7 @@ const SETTINGS_OF_247 = `After CapabilityBoundingSet DynamicUser Environment Exe
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 
 it.each([
-  ['the SDK', blocks(read('docs/blocks/deploy-a-worker.md')).find(({ text }) => text.includes('[Service]'))!.text],
+  ['the SDK', blocks(read('docs/operations/deploy.md')).find(({ text }) => text.includes('[Service]'))!.text],
   ['the manager', read('manager/examples/leastwise.service')],
 ])('the unit of %s has only settings of systemd 247, and no specifier', (_name, unit) => {
   const settings = unit.match(/^\w+(?==)/gm)!

@@ -1,4 +1,4 @@
-// The job runner's worker in real Docker, with the flags of docs/blocks/containers.md for a worker under root.
+// The job runner's worker in real Docker, with the flags of docs/operations/deploy.md for a worker under root.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -8,7 +8,7 @@ import { describePeer, needs, program } from '../support/needs.ts'
 import { openPageMachine } from '../support/page-machine.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 500 }
-const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/blocks/containers.md'), 'utf8')
+const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/operations/deploy.md'), 'utf8')
 const FLAGS = /^docker run (.*) --cap-drop ALL/m.exec(PAGE)![1]!
 const [, MEMORY_GB, TMPFS_OPTIONS, TMP_GB] = /`--memory (\d+)g (--tmpfs \/tmp\S*size=)(\d+)g`/.exec(PAGE)!
 /** The containers are smaller than the page's, and `/tmp` has the same share of their memory. */

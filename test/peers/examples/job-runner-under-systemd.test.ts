@@ -1,4 +1,4 @@
-// The job runner's worker under a real systemd, with the unit of docs/blocks/deploy-a-worker.md.
+// The job runner's worker under a real systemd, with the unit of docs/operations/deploy.md.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -10,7 +10,7 @@ import { describePeer, needs } from '../support/needs.ts'
 import { openPageMachine } from '../support/page-machine.ts'
 import { readPage } from '../support/user-project.ts'
 
-const UNIT = blocks(readPage('blocks/deploy-a-worker.md')).find(({ text }) => text.includes('DynamicUser'))!.text
+const UNIT = blocks(readPage('operations/deploy.md')).find(({ text }) => text.includes('DynamicUser'))!.text
 
 /** Returns the directory of this process in the writable hierarchy of cgroup v2, if there is one. */
 function findOwnCgroup(): string | undefined {

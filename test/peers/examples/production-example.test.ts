@@ -166,7 +166,7 @@ describePeer('the production example of the blocks', PEERS, () => {
 
   it('has recipes that derive a key, and admit a JWT once', SLOW, async () => {
     const { write, run } = await openProject()
-    const recipes = blocks(readPage('blocks/temporary-nodes.md') + readPage('guides/unlock-key.md'))
+    const recipes = blocks(readPage('../examples/recipes/ci-jwt.md') + readPage('guides/unlock-key.md'))
     for (const { flags, text } of recipes)
       if (flags[0] === 'accept-jwts.mjs' || flags[0] === 'unlock-key.mjs') write(flags[0], text)
     write('recipes.mjs', readFileSync(join(import.meta.dirname, '../support/production-recipes.mjs'), 'utf8'))
@@ -266,7 +266,7 @@ describePeer('the production example of the blocks', PEERS, () => {
     await run(put)
     await follow(lines.slice(1, 3).join('\n'))
     write('root.pem', honest.identity.trustBundle)
-    const probe = /curl [^{]+/.exec(step(readPage('blocks/serve-https.md'), 'Readiness'))![0]
+    const probe = /curl [^{]+/.exec(step(readPage('operations/monitor.md'), 'Readiness'))![0]
     await expect.poll(async () => await run(probe), PATIENT).toBe('{}')
     for (const { askAsThief } of [stolen, intruder, demoted]) expect(await askAsThief()).toEqual(EVICTED)
     await expect(join()).rejects.toThrowCode('TOKEN_REVOKED')

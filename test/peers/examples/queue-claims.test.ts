@@ -1,4 +1,4 @@
-// The files claim-*.mjs of examples/queue with the real BullMQ and Redis, and the program of docs/blocks/read-secrets.md.
+// The files claim-*.mjs of examples/queue with the real BullMQ and Redis, and the program of examples/queue/claims.md.
 import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,8 +13,9 @@ import { startServer } from '../support/image-servers.ts'
 import { describePeer, needs, program } from '../support/needs.ts'
 import { BUILD_LIMIT_MS, installPackages, readPage } from '../support/user-project.ts'
 
-const PAGE = blocks(readPage('blocks/read-secrets.md'))
-const FILES_OF_PAGE = PAGE.flatMap(({ text }) => {
+const PAGE = blocks(readPage('../examples/queue/claims.md'))
+const CLUSTER = blocks(readPage('tutorial.md')).filter(({ flags }) => flags[0] === 'cluster.mjs')
+const FILES_OF_PAGE = [...CLUSTER, ...PAGE].flatMap(({ text }) => {
   const name = /^\/\/ (\S+\.mjs)\n/.exec(text)?.[1]
   return name === undefined ? [] : [[name, text] as const]
 })

@@ -1,4 +1,4 @@
-// The recipe of `docs/blocks/proxies.md` also joins if it ignores the proxy, because the page's machine can reach the
+// The recipe of `examples/recipes/tunnel.md` also joins if it ignores the proxy, because the page's machine can reach the
 // site directly. So this test looks at the proxy.
 import { expect, it } from 'vitest'
 import { runCommand, runPage } from '../../docs/run-page.ts'
@@ -13,7 +13,7 @@ describePeer("the manual's recipe for a forward proxy", lacks, () => {
   it('joins through tinyproxy, and does not go round a proxy that refuses the login', async () => {
     await using shell = await openPageMachine()
     const run = async (command: string): Promise<string> => await runCommand(shell, { line: 0, command, shown: '' })
-    await runPage(shell, readPage('blocks/proxies.md'))
+    await runPage(shell, readPage('../examples/recipes/tunnel.md'))
     expect(await run('cat tinyproxy.log')).toContain('Established connection to host "app.example"')
 
     await run('wait $! || true; node server.mjs > server.log & await_port 8080')

@@ -1,4 +1,4 @@
-// Mosquitto and NATS with the files of docs/blocks/brokers.md, through a renewal, a root rotation and an eviction.
+// Mosquitto and NATS with the files of examples/recipes/brokers.md, through a renewal, a root rotation and an eviction.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomUUID, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
@@ -20,7 +20,7 @@ import { until } from '../../support/until.ts'
 import { freePort } from '../support/free-port.ts'
 import { describePeer, needs, program } from '../support/needs.ts'
 
-const PAGE = blocks(readFileSync(join(ROOT, 'docs/blocks/brokers.md'), 'utf8'))
+const PAGE = blocks(readFileSync(join(ROOT, 'examples/recipes/brokers.md'), 'utf8'))
 const fileOfPage = (name: string): string =>
   PAGE.find(({ flags, text }) => flags.includes(name) || text.startsWith(`// ${name}`))!.text
 const ignore = (): void => undefined

@@ -36,7 +36,7 @@ import { BUILD_LIMIT_MS, installProject, readPage } from '../support/user-projec
 import { startNginx } from '../support/web-proxies.ts'
 
 const WRONG = 'other.internal'
-const PAGE = readPage('blocks/host-certificates.md')
+const PAGE = readPage('guides/other-software.md')
 
 const verifying = (port: number): string =>
   `hostaddr=127.0.0.1 port=${port} user=postgres sslmode=verify-full sslrootcert=root.pem gssencmode=disable`

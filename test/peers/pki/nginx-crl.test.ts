@@ -1,4 +1,4 @@
-// nginx with the settings of docs/blocks/crl.md, inside a configuration that shares TLS sessions, as Certbot's does.
+// nginx with the settings of docs/guides/other-software.md, inside a configuration that shares TLS sessions, as Certbot's does.
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -18,7 +18,7 @@ import { describePeer, needs, program } from '../support/needs.ts'
 import { createNginxCertificate } from '../support/web-proxies.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 100 }
-const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/blocks/crl.md'), 'utf8')
+const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/guides/other-software.md'), 'utf8')
 const RECIPE = blocks(PAGE).find(({ language }) => language === 'nginx')!.text
 /** The page's setting, with a shorter time. */
 const SHUTDOWN = /worker_shutdown_timeout \d+s;/.exec(PAGE)![0].replace(/\d+/, '1')

@@ -150,7 +150,8 @@ describe('ephemeral programs', requires('mount', 'user namespaces'), () => {
       "share the manual's workspace between the steps of a task %s",
       async (title, rights) => {
         const project = tempDir()
-        for (const { text } of blocks(readPage('blocks/programs.md'))) {
+        const pages = ['tutorial.md', 'guides/programs.md', '../examples/recipes/workspace.md']
+        for (const { text } of pages.map(readPage).flatMap(blocks)) {
           const name = /^\/\/ (\S+\.mjs)\n/.exec(text)?.[1]
           if (name !== undefined) writeFileSync(join(project, name), text)
         }

@@ -120,7 +120,7 @@ describePeer("the manual's worker in the cluster mode of PM2", lacksPackage(), (
   it('fails no request in a reload and a root rotation, and is evicted as one machine', {
     timeout: 3 * BUILD_LIMIT_MS,
   }, async () => {
-    const [page, port, events] = [readPage('blocks/several-processes.md'), await freePort(), [] as string[]]
+    const [page, port, events] = [readPage('../examples/recipes/pm2.md'), await freePort(), [] as string[]]
     const [start, reload] = page.match(/(?<=`pm2 )[^`]+/g)!
     const worker = blocks(page)
       .find(({ flags }) => flags.includes('PM2'))!

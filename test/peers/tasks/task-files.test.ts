@@ -59,7 +59,7 @@ describePeer('the files of a task', needs('ip'), () => {
     })
 
     it("do not include a pod's join token, with the mode from the page on Kubernetes", async () => {
-      const [, mode] = /`defaultMode: (\d+)`/.exec(readPage('blocks/kubernetes.md'))!
+      const [, mode] = /`defaultMode: (\d+)`/.exec(readPage('operations/deploy.md'))!
       // The kubelet mounts a Secret as links into a directory. With `fsGroup`, it lets that group read the files too.
       const mountSecret = (name: string, fileMode: string, group = 0): string =>
         `mkdir -p /run/${name}/..data; cd /run/${name}; printf ${name} >..data/token; ln -s ..data/token token

@@ -103,7 +103,7 @@ describePeer(
     })
 
     it('a worker of the SDK gets its secret in a container without privileges, and stops in order', LIMIT, async () => {
-      await shell.follow(readPage('blocks/containers.md'))
+      await shell.follow(readPage('operations/deploy.md'))
       expect(await shell.run('docker stop worker && docker wait worker')).toBe('worker\n0')
     })
 

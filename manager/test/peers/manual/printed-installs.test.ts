@@ -26,7 +26,7 @@ const env = {
 describePeer('the installation', lacksPackage(), () => {
   it.each([
     ['README.md', 'leastwise'],
-    ['docs/blocks/one-package.md', '@leastwise/secrets'],
+    ['docs/operations/deploy.md', '@leastwise/secrets'],
     ['docs/manager/tutorial.md', 'leastwise'],
     ['docs/manager/guides/web-frameworks.md', 'leastwise'],
     ['docs/manager/operations/docker.md', 'leastwise'],

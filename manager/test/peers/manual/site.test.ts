@@ -82,14 +82,14 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
   it.each([
     ['secrets.grant', 'docs/api/secrets-node.html'],
     ['tokens.create', 'docs/api/tokens-node.html'],
-    ['rotate secret', 'docs/blocks/secret-rotation.html'],
-    ['exit code', 'docs/blocks/tasks.html'],
-    ['evict', 'docs/blocks/nodes.html'],
-    ['revoke', 'docs/blocks/nodes.html'],
-    ['revoke token', 'docs/blocks/join-tokens.html'],
-    ['renew', 'docs/blocks/identity.html'],
-    ['FIPS', 'docs/reference/systems.html'],
-    ['secret expire', 'docs/blocks/secret-rotation.html'],
+    ['rotate secret', 'docs/guides/secrets.html'],
+    ['exit code', 'docs/guides/secrets.html'],
+    ['evict', 'docs/guides/nodes.html'],
+    ['revoke', 'docs/guides/nodes.html'],
+    ['revoke token', 'docs/guides/nodes.html'],
+    ['renew', 'docs/guides/nodes.html'],
+    ['FIPS', 'docs/guides/programs.html'],
+    ['secret expire', 'docs/guides/secrets.html'],
     ['SECRET_WRONG_ZONE', 'docs/reference/errors.html'],
   ])('finds "%s" first in %s, and in no page of the manager', async (query, expected) => {
     const results = await search('docs/README.html', query)
@@ -135,12 +135,12 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
   })
 
   it("folds a guide's setup, and shows its code after a click", async () => {
-    await show(urlOf('docs/blocks/nodes.html'))
+    await show(urlOf('docs/guides/programs.html'))
     const setup = page.locator('.col-content details pre')
     await page.locator('.col-content summary').waitFor()
     expect(await setup.isVisible()).toBe(false)
     await page.locator('.col-content summary').click()
-    expect(await setup.innerText()).toMatch(/^\/\/ cluster\.mjs\nimport /)
+    expect(await setup.innerText()).toMatch(/^\/\/ with-task\.mjs\nimport /)
   })
 
   it('clips no code and no table at a width of 1,280 pixels', async () => {

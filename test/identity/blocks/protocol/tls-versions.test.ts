@@ -1,4 +1,4 @@
-// The versions of TLS that docs/blocks/serve-https.md names.
+// The versions of TLS that docs/guides/mutual-tls.md names.
 import { once } from 'node:events'
 import tls, { type SecureVersion } from 'node:tls'
 import { errorCodeOf } from '@leastwise/base'

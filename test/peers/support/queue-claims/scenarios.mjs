@@ -1,4 +1,4 @@
-// Runs the scenario of its argument beside the files of docs/blocks/read-secrets.md, and prints the outcome as JSON.
+// Runs the scenario of its argument beside the files of examples/queue/claims.md, and prints the outcome as JSON.
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
