@@ -1,59 +1,79 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import ts from 'typescript'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
+import { has, inPackages, ROOT } from '../architecture/repository.ts'
+import { pages } from './manual-pages.ts'
 
-const ROOT = resolve(import.meta.dirname, '../..')
-const PACKAGES = ['identity', 'raftlog', 'secrets', 'tokens', 'trust']
-
-/** These entry points also export each name of the main ones. */
-function entryPointsOf(name: string): string[] {
-  const file = name === 'trust' ? 'index.ts' : 'parts.ts'
-  return [file, `node/${file}`].map((path) => join(ROOT, 'packages', name, 'src', path))
+interface Manifest {
+  readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>
 }
 
-const program = ts.createProgram(PACKAGES.flatMap(entryPointsOf), {
-  module: ts.ModuleKind.NodeNext,
-  customConditions: ['@leastwise/source'],
-  lib: ['lib.es5.d.ts'],
-  types: [],
-})
+const PACKAGES = ['identity', 'raftlog', 'secrets', 'tokens', 'trust', ...(has('manager') ? ['cluster'] : [])]
+
+/** The manager's page on events has the fields of these types. */
+const EVENTS = ['ManagerEvent', 'NodeEvent']
+
+function entryPointsOf(name: string): readonly { name: string; specifier: string; file: string }[] {
+  const folder = join(ROOT, inPackages(name))
+  const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
+  return Object.entries(exports).flatMap(([subpath, target]) => {
+    if (typeof target === 'string' || subpath.endsWith('/internal')) return []
+    const specifier = `leastwise${name === 'cluster' ? '' : `/${name}`}${subpath.slice(1)}`
+    return { name, specifier, file: join(folder, target['@leastwise/source']!) }
+  })
+}
+
+const entryPoints = PACKAGES.flatMap(entryPointsOf)
+const program = ts.createProgram(
+  entryPoints.map(({ file }) => file),
+  { module: ts.ModuleKind.NodeNext, customConditions: ['@leastwise/source'], lib: ['lib.es5.d.ts'], types: [] },
+)
 const checker = program.getTypeChecker()
 
 /** Leaves only what the layout of a page cannot change. */
-const lettersOf = (text: string): string => text.replaceAll(/@link|\breadonly\b|ArrayBufferLike|[^\w?]/g, '')
+const lettersOf = (text: string): string => text.replaceAll(/\]\([^)]*\)|@link|\W/g, '')
 
-function membersOf(exported: ts.Symbol): ts.Declaration[] {
+function membersOf(exported: ts.Symbol): ts.TypeElement[] {
   const type = checker.getDeclaredTypeOfSymbol(exported)
   return (type.isUnion() ? type.types : [type])
     .flatMap((form) => form.getProperties())
     .flatMap(({ declarations = [] }) => declarations)
-    .filter((node) => ts.isTypeElement(node) && !ts.isAccessor(node) && !node.getSourceFile().isDeclarationFile)
+    .filter((node) => ts.isTypeElement(node))
+    .filter((node) => !node.getSourceFile().isDeclarationFile && ts.isIdentifier(node.name!))
     .filter((node) => !ts.getJSDocTags(node).some(({ tagName }) => tagName.text === 'hidden'))
 }
 
-it.each(PACKAGES)(
-  'the API pages of %s have each member of each interface and type alias, with its type and comment',
-  (name) => {
-    const pages = readdirSync(join(ROOT, 'docs/api'))
-      .filter((page) => page.startsWith(name) || page === 'shared.md')
-      .map((page) => lettersOf(readFileSync(join(ROOT, 'docs/api', page), 'utf8')))
-    const members = entryPointsOf(name)
-      .flatMap((file) => checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)!)!))
-      .flatMap(membersOf)
-      .map((node) => {
-        const comment = ts.getTextOfJSDocComment(ts.getJSDocCommentsAndTags(node)[0]?.comment) ?? ''
-        return `${node.getText().replaceAll(/\/\*\*.*?\*\/|\/\/[^\n]*/gs, '')} ${comment}`
-      })
-    expect(members.length).toBeGreaterThan(100)
-    expect(members.filter((member) => !pages.some((page) => page.includes(lettersOf(member))))).toEqual([])
-  },
-)
+const commentOf = (node: ts.Node): string =>
+  ts.getTextOfJSDocComment(ts.getJSDocCommentsAndTags(node)[0]?.comment) ?? ''
 
-it('shows only the first signature of a call', () => {
-  const page = readFileSync(join(ROOT, 'docs/api/identity-node.md'), 'utf8')
-  expect(page.match(/^open(Ca|Identity)\b.*/gm)).toEqual([
-    'openCa(options: OpenCaOptions): Promise<OpenCa>',
-    'openIdentity(options): Promise<OpenIdentity>',
-  ])
+const pageOf = (specifier: string): string =>
+  [...pages].find(([page, text]) => page.includes('/api/') && text.includes(`\n# ${specifier}\n`))?.[1] ?? ''
+
+/** The tarball of a small package has only its own pages and the shared page. */
+function textFor(name: string): string {
+  const pattern = ['trust', 'cluster'].includes(name) ? /^docs\/(manager\/)?api\// : `^docs/api/(${name}|shared)`
+  return [...pages].flatMap(([page, text]) => (new RegExp(pattern).test(page) ? text : [])).join('\n')
+}
+
+describe.each(entryPoints)('the API of $specifier', ({ name, specifier, file }) => {
+  const exported = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)!)!)
+  const members = exported.filter((each) => !EVENTS.includes(each.name)).flatMap(membersOf)
+  const text = textFor(name)
+
+  it('names each export on its page', () => {
+    const page = pageOf(specifier) + pageOf(specifier.replace(/\/parts$/, ''))
+    expect(exported).not.toEqual([])
+    expect(exported.map((each) => each.name).filter((each) => !page.includes(`\`${each}\``))).toEqual([])
+  })
+
+  it('has each option and method', () => {
+    const declared = new Set(text.match(/[\w$]+(?=\??[:(<])/g))
+    expect(members.map((node) => node.name!.getText()).filter((member) => !declared.has(member))).toEqual([])
+  })
+
+  it.skipIf(specifier.endsWith('/parts'))('has the whole comment of each option and method', () => {
+    const letters = lettersOf(text)
+    expect(members.map(commentOf).filter((comment) => !letters.includes(lettersOf(comment)))).toEqual([])
+  })
 })

@@ -53,9 +53,13 @@ start_worker() {
   NODE=$(sed -n 's/.*"event":"joined".*"nodeId":"\([0-9a-z]*\)".*/\1/p' "$log")
 }
 
-# run_example PAGE: runs the example of a page in docs/manager/api. The example must be valid JavaScript.
+# run_example PAGE#ANCHOR: runs the example of a section in docs/manager/api. The example must be valid JavaScript.
 run_example() {
-  awk '/^```/ && inside { exit } inside; /^## Example/ { found = 1 } /^```/ && found { inside = 1 }' "$REPOSITORY/$1" > example.mjs
+  awk -v anchor="${1#*#}" '
+    /^```/ && inside { exit }
+    inside
+    /^###+ / { title = tolower($0); gsub(/^#+ |[`.]/, "", title); gsub(/ /, "-", title); found = title == anchor }
+    /^```/ && found { inside = 1 }' "$REPOSITORY/${1%#*}" > example.mjs
   [ -s example.mjs ] && node example.mjs
 }
 
