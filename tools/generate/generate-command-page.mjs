@@ -19,7 +19,7 @@ ${table(
     ['`--identity FILE`', '[as whom to ask](../operations/operators.md) a manager elsewhere'],
     [
       '`--trust-root FILE`, `--trust-source PLACE`',
-      'ask only managers for whom [the operators have signed](../guides/content-trust.md#the-managers)',
+      'ask only managers for whom [the operators have signed](../guides/signed-work.md#the-list-of-managers)',
     ],
     ['`--json`', 'print exact values, for programs; instants are milliseconds since 1970'],
   ],

@@ -1,6 +1,6 @@
-// Runs the functions of the guide against mocks on loopback.
+// Runs the functions of an example against mocks on loopback.
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -12,9 +12,8 @@ import { BASE, signer } from '../cluster/support/join-rule-rig.ts'
 
 type JwtSource = (audience: string) => Promise<string>
 
-const guide = readFileSync(new URL('../../../docs/manager/guides/join-rules.md', import.meta.url), 'utf8')
-const code = /```js no-run needs a cloud.*\n([^]*?)```/.exec(guide)?.[1] ?? ''
-const { aws, azure, gce } = (await import(`data:text/javascript;base64,${btoa(code)}`)) as Record<
+const example = new URL('../../examples/programs/cloud-jwts.mjs', import.meta.url)
+const { aws, azure, gce } = (await import(example.href)) as Record<
   'aws' | 'azure' | 'gce',
   (...place: string[]) => JwtSource
 >

@@ -13,5 +13,5 @@ function linesAboutSessions(page: string): readonly string[] {
 it("the recipe for tasks resumes no TLS session, as the SDK's recipe for a CRL", () => {
   const ofSdk = linesAboutSessions('guides/other-software.md')
   expect(ofSdk).not.toEqual([])
-  expect(linesAboutSessions('manager/guides/task-identity.md')).toEqual(ofSdk)
+  expect(linesAboutSessions('manager/guides/workload-identity.md')).toEqual(ofSdk)
 })

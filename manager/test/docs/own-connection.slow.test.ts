@@ -4,16 +4,14 @@ import { readFileSync } from 'node:fs'
 import { openManager } from '@leastwise/cluster'
 import { io } from 'socket.io-client'
 import { expect, it, onTestFinished } from 'vitest'
-import { blocks } from '../../../test/docs/blocks.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 
-const guide = readFileSync(new URL('../../../docs/manager/guides/own-connection.md', import.meta.url), 'utf8')
+const example = readFileSync(new URL('../../examples/dialed-agents/agent.mjs', import.meta.url), 'utf8')
 
-/** Starts the guide's agent with `connectionStateRecovery`, and returns its URL. */
+/** Starts the example's agent with `connectionStateRecovery`, and returns its URL. */
 async function startRecoveringAgent(password: string): Promise<string> {
-  const program = blocks(guide)
-    .find(({ flags }) => flags.includes('agent.mjs'))!
-    .text.replace('leastwise/agent', '@leastwise/cluster/agent')
+  const program = example
+    .replace('leastwise/agent', '@leastwise/cluster/agent')
     .replace("'agent'", JSON.stringify(tempDir()))
     .replace('new Server(server)', 'new Server(server, { connectionStateRecovery: {} })')
     .replace('5001', '0')
@@ -31,7 +29,7 @@ async function startRecoveringAgent(password: string): Promise<string> {
   return `http://127.0.0.1:${Number(String(await once(child.stdout, 'data')))}`
 }
 
-it("the guide's agent refuses a socket that socket.io has restored after an eviction", async () => {
+it("the example's agent refuses a socket that socket.io has restored after an eviction", async () => {
   const password = 'correct-horse'
   const url = await startRecoveringAgent(password)
   await using manager = await openManager({ directory: tempDir(), listen: 'none' })

@@ -149,7 +149,7 @@ describe("the operators' directory trust", requires('GNU tar', 'git'), () => {
   it('gives an archive with the signatures, and without a key', async () => {
     const { sh, at } = openShell()
     await operate(['trust', 'init', at('trust')])
-    await sh(printedIn('manager/guides/content-trust.md', 'tar '))
+    await sh(printedIn('manager/guides/signed-work.md', 'tar '))
     const root = await directorySource(at('trust.tar')).fetch('root.json', 100_000)
     expect(Buffer.from(root!)).toEqual(readFileSync(at('trust/public/root.json')))
     expect(await sh('tar -tf trust.tar')).not.toContain('.key')
@@ -164,7 +164,7 @@ describe("the operators' directory trust", requires('GNU tar', 'git'), () => {
     const { signed } = JSON.parse(readFileSync(at('trust/public/root.json'), 'utf8')) as {
       signed: { roles: { timestamp: { keyids: [string] } } }
     }
-    const commands = blocks(readPage('manager/reference/signed-work.md'))
+    const commands = blocks(readPage('manager/guides/signed-work.md'))
       .find(({ text }) => text.includes('git clone'))!
       .text.replace(/--manager .*\.pem/, '--data manager')
       .replace('/etc/leastwise', 'trust/keys')

@@ -262,7 +262,7 @@ export const CLUSTER_ERROR_CODES = [
   // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The task is
   // not signed, the task differs from the signed definition, or the metadata has expired. Or it is signed for another
   // zone, or with `--secret` in place of `--sealed`. Remedy: Check and run the command line in the message, or run
-  // `leastwise trust renew`. See [content trust](../manager/guides/content-trust.md).
+  // `leastwise trust renew`. See [content trust](../manager/guides/signed-work.md).
   'TASK_UNTRUSTED',
   // The managers do not accept the identity of this node, and the node could not join anew. Cause: The node's disk or
   // the cluster was restored from an older copy, or a copy of the node has renewed the certificate. Remedy: Approve the

@@ -1,6 +1,6 @@
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { once } from 'node:events'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -23,10 +23,8 @@ interface Recipe {
   ) => Promise<{ readonly zone: string } | null>
 }
 
-async function importRecipeOfGuide(): Promise<Recipe> {
-  const guide = readFileSync(join(import.meta.dirname, '../../../../docs/manager/guides/sealed-secrets.md'), 'utf8')
-  const path = join(tempDir(), 'vouch.mjs')
-  writeFileSync(path, /```js vouch\.mjs\n(.*?)```/s.exec(guide)?.[1] ?? '')
+async function importRecipe(): Promise<Recipe> {
+  const path = join(import.meta.dirname, '../../../examples/programs/vouch.mjs')
   return (await import(path)) as Recipe
 }
 
@@ -38,7 +36,7 @@ const createKeyPair = () =>
 
 /** A zone with signed work, a sealed key and a server that takes only vouched callers. The test has its manager. */
 async function openGuardedCluster() {
-  const [zone, recipe, keys] = [await createSealingZone(), await importRecipeOfGuide(), createKeyPair()]
+  const [zone, recipe, keys] = [await createSealingZone(), await importRecipe(), createKeyPair()]
   const sealed = await zone.seal('voucher-key', keys.privateKey)
   await zone.publisher.sign({ bill: { handler: 'bill', zone: 'pay' } })
   const manager = await openManager({

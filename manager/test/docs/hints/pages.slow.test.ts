@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { imageOf, NAME, startCluster } from '../../manager/services/container-bed.ts'
-import { page } from './calls.ts'
+import { page, pageFrom } from './calls.ts'
 import { follow, openCluster, readConsole, run, useManagerIn } from './support.ts'
 
 const [FIRST, SECOND] = [`${NAME}:1`, `${NAME}:2`]
@@ -20,7 +20,7 @@ async function openContainerCluster() {
 
 describe('with containers', requires('tmpfs'), () => {
   it('the updates of the page on services keep the zone, the secret and the replicas', async () => {
-    const [{ manager, push, running }, text] = [await openContainerCluster(), page('guides/services.md')]
+    const [{ manager, push, running }, text] = [await openContainerCluster(), pageFrom('guides/tasks.md', 'Services')]
     push('2', 'second')
     await follow(text, 'service create --name shop --replicas 3 --zone', {
       'registry.example/shop:1': [FIRST, ...QUICK],
@@ -38,7 +38,8 @@ describe('with containers', requires('tmpfs'), () => {
   })
 
   it('the page on volumes moves and removes a service, and deletes no volume', async () => {
-    const [{ manager, worker, addWorker, running }, text] = [await openContainerCluster(), page('guides/volumes.md')]
+    const { manager, worker, addWorker, running } = await openContainerCluster()
+    const text = pageFrom('guides/containers.md', 'Volumes')
     await follow(text, 'service create', { 'mariadb:11': [FIRST, ...QUICK] })
     await follow(text, 'service wait')
     await follow(text, 'service scale')
@@ -79,7 +80,8 @@ describe('with containers', requires('tmpfs'), () => {
 })
 
 it('the page on a shared token replaces one machine', async () => {
-  const [{ data, start, isEvicted, expectKept }, text] = [await openCluster(), page('guides/shared-token.md')]
+  const { data, start, isEvicted, expectKept } = await openCluster()
+  const text = page('../../manager/examples/shared-token/README.md')
   const [token = ''] = (await follow(text, 'token create worker --zone agents --label', { manager: data })).split('\n')
   const { id } = await start('node', { token })
   expect(await follow(text, 'node ls', { manager: data })).toMatch(new RegExp(`${id}.*agents.*machine=s44`))
@@ -97,7 +99,7 @@ it('the token of the page on failures gives a machine its secrets again', async 
 it('the rule for pull requests has a zone of its own, and the console removes it', async () => {
   const { manager, show, expectKept } = await openCluster()
   const issuer = { 'https://token.actions.githubusercontent.com': 'https://127.0.0.1:1' }
-  await follow(page('reference/join-rules.md'), 'join-rule create previews', issuer)
+  await follow(page('guides/joining.md'), 'join-rule create previews', issuer)
   const claims = { repository_id: '4711', event_name: 'pull_request_target' }
   expect(manager().joinRules.list()).toMatchObject([{ zone: 'previews', claims }])
   await follow(await show('/tokens'), 'join-rule rm')
@@ -106,7 +108,7 @@ it('the rule for pull requests has a zone of its own, and the console removes it
 })
 
 it('the page on SPIFFE renews one node, and prints a CRL', async () => {
-  const [{ bystander, soon, expectKept }, text] = [await openCluster(), page('guides/spiffe.md')]
+  const [{ bystander, soon, expectKept }, text] = [await openCluster(), page('guides/workload-identity.md')]
   await follow(text, 'node renew NODE', { NODE: bystander.id })
   await soon('the renewal', () => bystander.count('renewed') === 1)
   expect(await follow(text, 'cluster crl')).toContain('BEGIN X509 CRL')

@@ -11,7 +11,7 @@ import { until } from '../../../../test/support/until.ts'
 import { ISSUER, signer } from '../../cluster/support/join-rule-rig.ts'
 import { startCommand } from '../../cluster/support/run-support.ts'
 import { MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
-import { fillIn, findCall, page, type Values } from './calls.ts'
+import { fillIn, findCall, page, pageFrom, type Values } from './calls.ts'
 import { follow, readConsole, run, useManagerIn } from './support.ts'
 
 const LEASTWISE = resolve(import.meta.dirname, '../../../packages/cluster/src/leastwise.js')
@@ -87,7 +87,7 @@ it('the hint of a new join rule starts a worker in its zone', requires('tmpfs'),
 it('the worker of the page on volumes offers its volume', requires('tmpfs'), async () => {
   const [engine, { manager, save, launch, worker }] = [await MockEngine.start(), await openMachine()]
   save('token', (await manager.tokens.create({ role: 'worker' })).token)
-  const text = page('guides/volumes.md')
+  const text = pageFrom('guides/containers.md', 'Volumes')
   // The worker must reach neither the engine of this machine, nor another host.
   const values = { '10.0.0.1:4242': manager.address, '/run/docker.sock': engine.socket }
   expect(findCall(text, 'worker').split(' ')).toEqual(expect.arrayContaining(Object.keys(values)))

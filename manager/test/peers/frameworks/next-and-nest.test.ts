@@ -19,13 +19,13 @@ const LIMIT = { timeout: 2 * BUILD_LIMIT_MS }
 /** Stops the server on port 3000, and waits for the shell's jobs. */
 const STOP_SERVER = String.raw`kill "$(ss -Hltnp 'sport = :3000' | grep -oP 'pid=\K\d+')"; wait`
 
-describePeer('the guide on', needs('root', 'unshare', 'ip', 'curl') ?? lacksPackage(), () => {
+describePeer('the example for', needs('root', 'unshare', 'ip', 'curl') ?? lacksPackage(), () => {
   it('Next.js opens nothing during a build, and keeps its manager over an edit under next dev', LIMIT, async () => {
     const project = tempDir()
     await installProject(project, NEXT)
     await using shell = await enterProject(project)
     const { run, follow } = shell
-    const [withManager = '', withAgent = ''] = readPage('manager/guides/nextjs.md').split('## An agent')
+    const [withManager = '', withAgent = ''] = readPage('../manager/examples/nextjs/README.md').split('## An agent')
     await run('export NEXT_TELEMETRY_DISABLED=1')
     expect(withManager).toContain('$ npx next build\n')
     await follow(withManager.replace('$ npx next build\n', '$&$ test ! -e manager\n'))
@@ -72,7 +72,7 @@ describePeer('the guide on', needs('root', 'unshare', 'ip', 'curl') ?? lacksPack
     writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }))
     await using shell = await enterProject(project)
     await shell.run('npm pkg set scripts.build="node $REPOSITORY/node_modules/typescript-native/bin/tsc"')
-    await shell.follow(readPage('manager/guides/nestjs.md'))
+    await shell.follow(readPage('../manager/examples/nestjs/README.md'))
     await shell.run('leastwise node ls --data manager | grep worker', '… worker ready …')
     await shell.run('server=$(jobs -p "%node dist"); kill $server; timeout 20 tail --pid $server -f /dev/null')
     await shell.run('node dist/main.js &', 'listening')

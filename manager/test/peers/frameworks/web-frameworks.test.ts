@@ -21,10 +21,10 @@ const ROOT = resolve(import.meta.dirname, '../../../..')
 const PROGRAMS = join(ROOT, `test/dist/web-frameworks-${process.pid}`)
 const JSON_TYPE = { 'content-type': 'application/json' }
 
-/** The programs of the guides. The word after the language of a block is its file name. */
-const recipes = ['docs/manager/guides/web-frameworks.md', 'docs/manager/guides/websockets.md']
-  .flatMap((page) => blocks(readFileSync(join(ROOT, page), 'utf8')))
-  .filter(({ language }) => language === 'js')
+/** The programs of the guide. The word after the language of a block is its file name. */
+const recipes = blocks(readFileSync(join(ROOT, 'docs/manager/guides/web-frameworks.md'), 'utf8')).filter(
+  ({ language }) => language === 'js',
+)
 const started = new Set<string>()
 
 /** Starts a server of the guide in an empty directory, and returns once its manager answers at the URL. */

@@ -4,7 +4,6 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { connectManager } from '@leastwise/cluster/operator'
 import { expect, it, onTestFinished } from 'vitest'
-import { blocks } from '../../../../test/docs/blocks.ts'
 import { freePort } from '../../../../test/peers/support/free-port.ts'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
 import { readPage } from '../../../../test/peers/support/user-project.ts'
@@ -16,25 +15,21 @@ const ROOT = resolve(import.meta.dirname, '../../../..')
 const PROGRAMS = join(ROOT, `test/dist/shared-token-${process.pid}`)
 const SHARED_TOKEN = 'shared'
 
-/** Writes the programs of the guide. The word after the language of a block is its file name. */
+/** Copies the programs of the example, with imports from this repository. */
 function writePrograms(): void {
   mkdirSync(PROGRAMS, { recursive: true })
   onTestFinished(() => {
     rmSync(PROGRAMS, { recursive: true, force: true })
   })
-  for (const { language, flags, text } of blocks(
-    readFileSync(join(ROOT, 'docs/manager/guides/shared-token.md'), 'utf8'),
-  ))
-    if (language === 'js')
-      writeFileSync(
-        join(PROGRAMS, flags[0]!),
-        text
-          .replaceAll("'leastwise/identity", "'@leastwise/identity")
-          .replaceAll("from 'leastwise", "from '@leastwise/cluster"),
-      )
+  for (const file of ['machines.mjs', 'server.mjs', 'agent.mjs']) {
+    const text = readFileSync(join(ROOT, 'manager/examples/shared-token', file), 'utf8')
+      .replaceAll("'leastwise/identity", "'@leastwise/identity")
+      .replaceAll("from 'leastwise", "from '@leastwise/cluster")
+    writeFileSync(join(PROGRAMS, file), text)
+  }
 }
 
-describePeer('the guide on replacing a shared token', needs('setpriv', 'curl'), () => {
+describePeer('the example that replaces a shared token', needs('setpriv', 'curl'), () => {
   it('moves a fleet, lets each machine enrol only once, and ends without the shared token', async () => {
     writePrograms()
     const cwd = tempDir()
@@ -67,7 +62,7 @@ describePeer('the guide on replacing a shared token', needs('setpriv', 'curl'), 
     const stop = await startServer({ SHARED_TOKEN })
     const [s42, old] = [tempDir(), { MACHINE: 's42', SHARED_TOKEN }]
     expect([await asOldAgent('s42'), await asOldAgent('s42', 'wrong')]).toEqual([200, 401])
-    const [curl] = /(?<=`)curl [^`]+/.exec(readPage('manager/guides/shared-token.md'))!
+    const [curl] = /(?<=`)curl [^`]+/.exec(readPage('../manager/examples/shared-token/README.md'))!
     const command = curl.replace('http://127.0.0.1:3000', ORIGIN).replace('old-secret', SHARED_TOKEN)
     expect(execSync(command, { env: {}, encoding: 'utf8', stdio: 'pipe' })).toBe('no jobs for s42')
     expect(await runAgent(s42, old)).toBe('200 no jobs for s42\n')

@@ -19,10 +19,16 @@ const SERVERS = ['dockerd', 'docker-registry', 'notary-server'] as const
 const NOTARY_PORT = 4443
 const PASSPHRASE = 'a long passphrase'
 const LIMIT_MS = 150_000
+/** The manager of the tutorial. */
+const START_MANAGER = [
+  'export LEASTWISE_DATA=manager',
+  'leastwise manager --data manager --listen 127.0.0.1:4242 > manager.log & MANAGER=$!',
+  'until leastwise status 2> /dev/null; do sleep 0.2; done',
+]
 
 /** The `sh` blocks of a page, and a command that writes each block with a file name. */
 const commandsOf = (page: string): readonly string[] =>
-  blocks(readFileSync(resolve('docs/manager/guides', page), 'utf8')).flatMap((block) => {
+  blocks(readFileSync(resolve(page), 'utf8')).flatMap((block) => {
     const file = fileNameOf(block)
     if (file === undefined) return block.language === 'sh' ? block.text : []
     return `cat > ${file} <<'END'\n${block.text.replaceAll("from 'leastwise/", "from '@leastwise/")}\nEND`
@@ -61,12 +67,14 @@ describePeer('the guides to containers and signed images', NEEDS, () => {
     symlinkSync(resolve('node_modules'), join(home, 'node_modules'))
 
     const socket = join(engine.directory, 'docker.sock')
-    const steps = commandsOf('containers.md')
+    const steps = commandsOf('docs/manager/guides/containers.md')
     const script = [
       "trap 'kill $WORKER $MANAGER 2> /dev/null || true' EXIT",
+      ...START_MANAGER,
       ...steps.slice(0, -1),
-      ...commandsOf('image-trust.md'),
+      ...commandsOf('manager/examples/signed-images/README.md'),
       ...steps.slice(-1),
+      'kill "$MANAGER"; wait "$MANAGER"',
     ]
       .join('\n')
       .replaceAll('127.0.0.1:5000', `127.0.0.1:${registry.port}`)
