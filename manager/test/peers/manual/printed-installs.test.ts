@@ -33,7 +33,9 @@ describePeer('the installation', lacksPackage(), () => {
     ['docs/operations/upgrades.md', 'leastwise'],
     ['manager/examples/web-app/README.md', 'leastwise'],
   ])('of %s adds %s from its file, and keeps the project', { timeout: BUILD_LIMIT_MS }, async (page, name) => {
-    const [printed] = /(?:npm init --yes && )?npm install [^`\n]*\.tgz[^`\n]*/.exec(read(page))!
+    const commands = read(page).match(/(?:npm init --yes && )?npm install [^`\n]*\.tgz[^`\n]*/g)!
+    const tarballName = name.replace('@leastwise/', 'leastwise-')
+    const printed = commands.find((command) => command.includes(tarballName))!
     const cwd = join(tempDir(), 'shop')
     const sh = async (command: string) => await promisify(exec)(command, { cwd, env })
     mkdirSync(cwd)
