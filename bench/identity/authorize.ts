@@ -3,20 +3,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import { inCluster, parseNodeSubject } from '@leastwise/identity/internal'
-import { createDecisionCache } from '@leastwise/identity/node/internal'
-import {
-  clientContextOptions,
-  createNodeKey,
-  exportPrivateKey,
-  openSigner,
-  peerOf,
-  serverContextOptions,
-  systemClock,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-  type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+import { clientContextOptions, createNodeKey, exportPrivateKey, openSigner, peerOf, serverContextOptions, systemDigest, systemRandom, systemVerifier, type TlsIdentity } from '@leastwise/identity/node/parts'
 import {
   allOf,
   allowRoles,
@@ -29,7 +16,7 @@ import {
 } from '@leastwise/identity/parts'
 import { type Contestant, race, type Standing, summarize } from '../harness.ts'
 import { type Area, ratioRow, type ValueRow } from '../row.ts'
-import { createRoot, HOUR_MS, NATIVE, NOW, REQUESTS, turns, WORKER } from './fixture.ts'
+import { createRoot, NATIVE, NOW, REQUESTS, turns, WORKER } from './fixture.ts'
 
 const { clusterId } = WORKER
 const rule = allOf(inCluster(clusterId), allowRoles('worker'))
@@ -103,14 +90,10 @@ export const authorize: Area = async function* (effort) {
   const [server, client] = nodes as [Node, Node]
   const [socket, close] = await connectPeers(server.identity, client.identity)
   try {
-    const proven = peerOf(socket, { roots, clusterId, now: NOW })
-    const fingerprint = proven?.fingerprint
-    if (proven === null || fingerprint === undefined) throw new Error('the peer was not proven')
-    const cache = createDecisionCache<PeerIdentity>({ max: 1000, ttlMs: HOUR_MS, clock: systemClock })
     const trust = { roots, clusterId, now: NOW }
+    if (peerOf(socket, trust) === null) throw new Error('the peer was not proven')
     const warm = [
       many('the socket', () => peerOf(socket, trust)),
-      many('the decision cache', () => cache.recall(fingerprint, 1, () => proven)),
     ]
     for (const standing of await race(warm, effort))
       yield nanoseconds('authorization, warm', standing.name, standing, 250)

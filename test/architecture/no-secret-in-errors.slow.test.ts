@@ -15,7 +15,6 @@ import { secureContextOptions } from '../../packages/identity/src/node/tls/tls-o
 import { member } from '../../packages/identity/src/verifying/authorizer.ts'
 import { decodeHeader } from '../../packages/raftlog/src/format/file-header.ts'
 import { decodeKeyring } from '../../packages/raftlog/src/keys/keyring.ts'
-import { restrict } from '../../packages/secrets/src/delivery/reader.ts'
 import { parseMountInfo, parseSwaps } from '../../packages/secrets/src/linux/proc-text.ts'
 import { checkTarget, parseReference } from '../../packages/secrets/src/reference.ts'
 import { parseSecretName } from '../../packages/secrets/src/secret-name.ts'
@@ -359,7 +358,6 @@ describe('what a node keeps', () => {
     const { signal } = new AbortController()
     await refusedInSilence(async () => await hold.reader('t1').read(MARK, { signal }))
     await refusedInSilence(async () => await hold.reader(MARK).read('s1', { signal }))
-    await refusedInSilence(async () => await restrict(hold.reader('t1'), []).read('s1', { signal }))
 
     const reference = { secretId: 's1', target: 'file', uid: null, gid: null, mode: 0o400 }
     const mount = secrets.memoryMount({ capacityBytes: 10 })

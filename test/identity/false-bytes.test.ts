@@ -2,8 +2,8 @@ import { createNodeKey, systemPorts } from '@leastwise/identity/node'
 import * as identity from '@leastwise/identity/parts'
 import { mintJoinToken, parseJoinToken, redeemJoinToken, tokenRegistry, verifyTrustBundle } from '@leastwise/tokens'
 import { expect, it } from 'vitest'
-import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
 import { heldOf, recoveryScene } from './support/recovery-support.ts'
+import { verifyEvictionList } from './support/verify-eviction-list.ts'
 
 const bufferOf = (bytes: Uint8Array) => Uint8Array.from(bytes).buffer
 

@@ -6,7 +6,6 @@ import { toPkcs10 } from '@leastwise/identity/x509'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
 import { CLIENT_AUTH } from '../../packages/identity/src/certificate/extensions.ts'
-import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
 import { encodeCfsslRequest, encodeCrossSignRequest } from '../../packages/identity/src/external/cfssl-request.ts'
 import { localAuthority } from '../../packages/identity/src/external/signing-authority.ts'
 import { verifyCrossSigned } from '../../packages/identity/src/external/verify-cross-signed.ts'
@@ -18,7 +17,7 @@ import {
   verifyRecovery,
 } from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
 import { formatSpiffeBundle } from '../../packages/identity/src/extras/spiffe/bundle.ts'
-import { federationEvents } from '../../packages/identity/src/extras/spiffe/federation.ts'
+import { } from '../../packages/identity/src/extras/spiffe/federation.ts'
 import { verifySvidSync } from '../../packages/identity/src/extras/spiffe/verify-svid.ts'
 import { managerOfIntermediate } from '../../packages/identity/src/intermediate/intermediate-manager.ts'
 import { presentedChain } from '../../packages/identity/src/node/tls/peer-of.ts'
@@ -27,6 +26,7 @@ import { crossSignRoot } from '../../packages/identity/src/rotation/cross-sign.t
 import { rootIdOf } from '../../packages/identity/src/rotation/root-id.ts'
 import { verifyPathSync } from '../../packages/identity/src/verifying/verify-path.ts'
 import { callsWithObjects } from './support/object-parameters.ts'
+import { verifyEvictionList } from './support/verify-eviction-list.ts'
 
 type Call<Given> = (given: Given) => unknown
 type Fields = Record<string, unknown>
@@ -138,7 +138,7 @@ const EXEMPT: Record<string, string> = {
     learnBridges localAuthority longestLifetimeMs observePeer openCa openExternalAuthority operatorOf peerOf
     PeerGate.peerOf signEvictionList verifyEvictionList`,
   'only reads fields, and vouches for nothing': `
-    federationEvents formatCertificateChain formatSpiffeBundle managerOfIntermediate rootIdOf toPkcs10 toX509Certificate`,
+    formatCertificateChain formatSpiffeBundle managerOfIntermediate rootIdOf toPkcs10 toX509Certificate`,
   'reads only fields that its signatures cover': 'proveRecovery signRecovery',
   'is a function of the host, which gets parsed objects': `
     LeafAuthorizer ManagerTrust.authorize PeerGateOptions.authorize PeerGateOptions.knownIssuers PeerTrust.knownIssuers
@@ -150,7 +150,8 @@ const EXEMPT: Record<string, string> = {
 it('tests or exempts each exported call that takes a request or a certificate', { timeout: 300_000 }, () => {
   const tested = Object.keys({ ...REQUEST_CALLS, ...CERTIFICATE_CALLS }).filter((name) => !name.includes(' for '))
   const exempt = Object.values(EXEMPT).flatMap((names) => names.trim().split(/\s+/))
-  expect([...tested, ...exempt].toSorted()).toEqual(callsWithObjects())
+  const calls = callsWithObjects()
+  expect(calls.filter((name) => !tested.includes(name))).toEqual(exempt.toSorted())
 })
 
 /** A copy with the values of the getters too, so a new field of a parser is tested by itself. */
@@ -291,7 +292,6 @@ const OWN_CERTIFICATE_CALLS: typeof CERTIFICATE_CALLS = {
     (given) => externalCa(crossSigned, given).crossSign(nextRoot, nextSigner, asking),
   ],
   'ExternalAuthority.revoke': [root, revokeUnder],
-  federationEvents: [root, (given) => federationEvents(federationWith(given))],
   issueIntermediate: [manager, (given) => identity.issueIntermediate(ca, csr, { manager: given }, ports)],
   managerOfIntermediate: [intermediate, managerOfIntermediate],
   rootIdOf: [root, rootIdOf],

@@ -2,7 +2,6 @@ import { createNodeKey, systemPorts } from '@leastwise/identity/node'
 import * as identity from '@leastwise/identity/parts'
 import { webVerifier } from '@leastwise/identity/web'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
 import { trustedTime } from '../../packages/identity/src/eviction/trusted-time.ts'
 import { selfIssuedBridges } from '../../packages/identity/src/extras/phased-rotation/self-issued-bridges.ts'
 import { evictionsDue } from '../../packages/identity/src/extras/phased-rotation/stragglers.ts'
@@ -10,6 +9,7 @@ import { comesFromRoots, isRootVouchedFor } from '../../packages/identity/src/ex
 import { isOverlong } from '../../packages/identity/src/extras/renewal-batches/overlong.ts'
 import { issuingPartsOf } from '../../packages/identity/src/rotation/bundles.ts'
 import { DAY, HOUR, issuingManager } from './support/intermediate-support.ts'
+import { verifyEvictionList } from './support/verify-eviction-list.ts'
 
 const signer = createNodeKey()
 const root = await identity.selfSignedRoot(signer, systemPorts)

@@ -10,7 +10,6 @@ import * as identity from '@leastwise/identity/parts'
 import { createTrust, type PublicKey } from '@leastwise/trust'
 import * as undici from 'undici'
 import { onTestFinished } from 'vitest'
-import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
 import { verifyCrossSigned } from '../../packages/identity/src/external/verify-cross-signed.ts'
 import { verifyIssued } from '../../packages/identity/src/external/verify-issued.ts'
 import { observePresented } from '../../packages/identity/src/extras/phased-rotation/observe.ts'
@@ -54,6 +53,7 @@ import { openBlocks } from './support/members.ts'
 import { pass } from './support/mistakes.ts'
 import { isServed, listen, respond } from './support/network.ts'
 import { crossSigned, nextKey, nextRoot, operator, operatorGrant } from './support/pure-fixtures.ts'
+import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 
 type Run<Callback> = (callback: Callback) => unknown
 

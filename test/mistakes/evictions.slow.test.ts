@@ -8,7 +8,6 @@ import {
   withoutEnded,
 } from '../../packages/identity/src/eviction/eviction-set.ts'
 import { withEvictionList } from '../../packages/identity/src/eviction/eviction-view.ts'
-import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
 import { mayRenew, member } from '../../packages/identity/src/verifying/authorizer.ts'
 import {
   ca,
@@ -31,6 +30,7 @@ import {
 } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
 import { IN_SECONDS } from './support/reasons.ts'
+import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 
 const { peer } = worker
 const { nodeId } = peer

@@ -17,7 +17,6 @@ import { encodeCfsslRequest } from '../../packages/identity/src/external/cfssl-r
 import { DEFAULT_INTERMEDIATE_LIFETIME_MS } from '../../packages/identity/src/extras/intermediates/intermediate-grant.ts'
 import { acceptedCertificate, isSameCertificate } from '../../packages/identity/src/membership/accepted-certificates.ts'
 import { connectExternalCa } from '../../packages/identity/src/node/external/connect-external-ca.ts'
-import { hotConnector } from '../../packages/identity/src/node/tls/hot-dispatcher.ts'
 import { operatorValidity } from '../../packages/identity/src/operator/issue-operator.ts'
 import { checkPlace } from '../../packages/secrets/src/catalogue/reach.ts'
 import { requires } from '../support/probes.ts'
@@ -58,7 +57,7 @@ it.each<[string, unknown, () => unknown]>([
   ['zone', 'pay', () => identity.verifyPeerSync(worker.chain, trust)],
   ['service', 'pay', () => checkPlace({ services: ['pay'] }, {})],
   ['servername', 'swarm-worker', () => node.hotAgent(hot)],
-  ['servername', 'swarm-worker', () => hotConnector(hot)],
+  ['servername', 'swarm-worker', () => node.hotDispatcher(hot, () => ({}) as never)],
   ['servername', 'swarm-worker', () => node.hotHttp2(hot, URL)],
   ['servername', 'swarm-worker', () => node.hotGrpcChannel(hot, grpc, { target: '127.0.0.1:1' })],
   ['serverRoots', root.pem, () => connectExternalCa({ urls: [URL] }, root)],

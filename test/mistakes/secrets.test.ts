@@ -1,6 +1,5 @@
 import * as secrets from '@leastwise/secrets/parts'
 import { checkPlace, checkReach } from '../../packages/secrets/src/catalogue/reach.ts'
-import { restrict } from '../../packages/secrets/src/delivery/reader.ts'
 import { DAY_MS, HOUR_MS, now, signal } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
 import { IN_SECONDS, optional } from './support/reasons.ts'
@@ -109,12 +108,6 @@ decision("a task cannot read another task's secret", {
   bad: { taskId: '77' },
   good: { taskId: '7' },
   run: async ({ taskId }) => await held.reader(taskId).read('db', { signal }),
-})
-
-decision('a restricted reader reads no other secret', {
-  bad: { ids: ['db-test'] },
-  good: { ids: ['db'] },
-  run: async ({ ids }) => await restrict(held.reader('7'), ids).read('db', { signal }),
 })
 
 decision('other users cannot read a delivered file', {

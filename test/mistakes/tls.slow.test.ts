@@ -4,24 +4,7 @@ import { PassThrough } from 'node:stream'
 import { connect, type TLSSocket } from 'node:tls'
 import * as node from '@leastwise/identity/node/parts'
 import { noEvictions } from '@leastwise/identity/parts'
-import { createDecisionCache } from '../../packages/identity/src/node/extras/decision-cache/decision-cache.ts'
-import {
-  CHECKS,
-  DAY_MS,
-  domains,
-  evictionOf,
-  HOUR_MS,
-  hold,
-  LIMITS,
-  manager,
-  now,
-  otherClusterId,
-  otherRoot,
-  root,
-  trust,
-  viewWith,
-  worker,
-} from './support/cluster.ts'
+import { CHECKS, DAY_MS, domains, evictionOf, hold, LIMITS, manager, now, otherClusterId, otherRoot, root, trust, viewWith, worker } from './support/cluster.ts'
 import { callWith, callWithSurplus, decision } from './support/decision.ts'
 import { OTHER_SERVERS } from './support/members.ts'
 import { pass, refuse, returnedRefusals } from './support/mistakes.ts'
@@ -168,14 +151,3 @@ for (const [call, optionsFor] of Object.entries({
     accepts: { 'evictions: omitted': 'optional' },
   })
 }
-
-decision('a decision cache forgets an old decision', {
-  bad: { max: 1, ttlMs: 1000 },
-  good: { ttlMs: String(DAY_MS) },
-  run: (options) => {
-    const times = [now, now + HOUR_MS]
-    const cache = createDecisionCache({ ...options, clock: { now: () => times.shift()! } })
-    cache.recall('peer', 1, () => true)
-    return cache.recall('peer', 1, () => false)
-  },
-})

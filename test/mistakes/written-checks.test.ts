@@ -2,7 +2,6 @@
 import * as identity from '@leastwise/identity/parts'
 import * as tokens from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
-import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
 import { encodeCfsslRequest } from '../../packages/identity/src/external/cfssl-request.ts'
 import { verifyVouched } from '../../packages/identity/src/external/vouched.ts'
 import { isRootVouchedFor } from '../../packages/identity/src/extras/phased-rotation/vouched-root.ts'
@@ -25,6 +24,7 @@ import {
 } from './support/cluster.ts'
 import { callWith } from './support/decision.ts'
 import { crossSigned, nextKey, nextRoot, operator } from './support/pure-fixtures.ts'
+import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 
 describe('an authorizer in allOf', () => {
   const authorize = (result: unknown) => () => identity.allOf(() => result)(worker.peer)

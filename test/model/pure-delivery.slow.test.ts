@@ -19,9 +19,9 @@ import {
 import { chooseTmpfs } from '@leastwise/secrets/node'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { incrementalSet } from '../../packages/secrets/src/assignments/assignment-set.ts'
 import { requires } from '../support/probes.ts'
 import '../support/seeded-laws.ts'
+import { incrementalSet } from '../secrets/assignments/incremental-set.ts'
 
 type Files = Readonly<Record<string, string>>
 

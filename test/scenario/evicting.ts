@@ -9,11 +9,11 @@ import {
   signEvictionList,
 } from '@leastwise/identity/parts'
 import { withEvictionList } from '../../packages/identity/src/eviction/eviction-view.ts'
-import { verifyEvictionList } from '../../packages/identity/src/eviction/signed-list.ts'
 import { mayRenew, member } from '../../packages/identity/src/verifying/authorizer.ts'
 import type { Change, Order } from './replica.ts'
 import { codeOf, DAY_MS, later, SECOND_MS, type Sim, type SimNode } from './sim.ts'
 import type { BundleKind } from './trust-law.ts'
+import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 
 /** How long a list is good for; a new one is signed long before. */
 const LIST_LIFE_MS = 7 * DAY_MS

@@ -1,12 +1,7 @@
-import type { Reference } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
-import {
-  formatReference,
-  MAX_REFERENCE_LENGTH,
-  MAX_TARGET_BYTES,
-  parseReference,
-} from '../../packages/secrets/src/reference.ts'
+import { MAX_REFERENCE_LENGTH, MAX_TARGET_BYTES, parseReference } from '../../packages/secrets/src/reference.ts'
 import vectors from '../vectors/secrets/references.json' with { type: 'json' }
+import { formatReference } from './format-reference.ts'
 
 describe('parseReference', () => {
   it.each(vectors.accepted)('reads $text', ({ text, canonical, ...fields }) => {
@@ -36,18 +31,5 @@ describe('parseReference', () => {
 
   it('refuses a text that is too long', () => {
     expect(() => parseReference(`source=a,target=${'x'.repeat(MAX_REFERENCE_LENGTH)}`)).toThrowCode('REFERENCE_INVALID')
-  })
-})
-
-describe('formatReference', () => {
-  const good = parseReference('source=a')
-  it.each<[string, Partial<Reference>]>([
-    ['a path as target', { target: 'a/b' }],
-    ['a fraction as uid', { uid: 0.5 }],
-    ['a negative gid', { gid: -1 }],
-    ['special bits in the mode', { mode: 0o4400 }],
-    ['no number as mode', { mode: Number.NaN }],
-  ])('refuses %s', (_, change) => {
-    expect(() => formatReference({ ...good, ...change })).toThrowCode('REFERENCE_INVALID')
   })
 })

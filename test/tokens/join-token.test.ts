@@ -1,9 +1,9 @@
 import { MAX_JOIN_TOKEN_CHARS } from '@leastwise/base'
 import { createJoinToken, parseJoinToken, TokenError, TokenSecret } from '@leastwise/tokens/internal'
 import { describe, expect, it } from 'vitest'
-import { formatJoinToken } from '../../packages/tokens/src/join-token.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { engineVectors, fromHex, joinTokenVectors, toHex } from './vectors.ts'
+import { formatJoinToken } from './format-join-token.ts'
 
 const V1 = joinTokenVectors[0]!.text
 const V2 = joinTokenVectors.find((vector) => vector.version === 2 && vector.fips)!.text
@@ -136,7 +136,7 @@ describe('createJoinToken', () => {
   })
 })
 
-describe('formatJoinToken', () => {
+describe('the text of a new token', () => {
   it.each(joinTokenVectors.filter(({ version }) => version === 1))('writes $text', ({ text, digestHex, secretHex }) => {
     const secret = new TokenSecret(fromHex(secretHex))
     expect(formatJoinToken({ trustDigest: fromHex(digestHex), secret })).toBe(text)

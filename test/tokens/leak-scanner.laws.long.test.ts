@@ -3,11 +3,11 @@ import { findLeaks, formatUnlockKey, redact, TokenSecret, UnlockKey } from '@lea
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createLeakScanner } from '../../packages/tokens/src/extras/leak-scanner/leak-scanner.ts'
-import { formatJoinToken } from '../../packages/tokens/src/join-token.ts'
 import { codePoint } from '../support/code-point.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { naiveScan } from './leak-support.ts'
 import { toHex } from './vectors.ts'
+import { formatJoinToken } from './format-join-token.ts'
 
 const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
 const joinToken = fc.tuple(fc.boolean(), bytes(32), bytes(16)).map(([second, trustDigest, secret]) => ({

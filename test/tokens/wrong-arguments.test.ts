@@ -15,7 +15,6 @@ import {
 } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { parseId } from '../../packages/tokens/src/id.ts'
-import { formatJoinToken } from '../../packages/tokens/src/join-token.ts'
 
 /** Passes a value that the compiler would refuse, as plain JavaScript can. */
 const wrong = (value: unknown): never => value as never
@@ -32,7 +31,7 @@ describe('a value of a wrong type', () => {
   it.each<[string, () => unknown, string]>([
     ['text as an unlock key', () => new UnlockKey(wrong('k'.repeat(32))), 'bytes'],
     ['text as a token secret', () => new TokenSecret(wrong('s'.repeat(16))), 'bytes'],
-    ['text as a digest', () => formatJoinToken({ ...made, trustDigest: wrong('d'.repeat(32)) }), 'trustDigest'],
+    ['text as a digest', () => createJoinToken({ trustDigest: wrong('d'.repeat(32)), random: systemRandom }), 'trustDigest'],
     ['a number as a trust bundle', () => verifyTrustBundle(made, wrong(1), systemDigest), 'bundle'],
     ['a list as an id', () => parseId(wrong([id])), 'id'],
     ['an unknown role', () => decide({ role: 'admin' }), 'role'],
@@ -59,7 +58,7 @@ describe('a value of a wrong type', () => {
   it('is converted without loss: an array of bytes', () => {
     const bytes = new Uint8Array(32).fill(7)
     expect(formatUnlockKey(new UnlockKey(wrong([...bytes])))).toBe(formatUnlockKey(new UnlockKey(bytes)))
-    expect(formatJoinToken({ ...made, trustDigest: wrong([...made.trustDigest]) })).toBe(made.token)
+    expect(createJoinToken({ trustDigest: wrong([...bytes]), random: systemRandom }).trustDigest).toEqual(bytes)
   })
 
   it('is accepted if the result is still right: a date as a time, and bytes as a text to scan', () => {

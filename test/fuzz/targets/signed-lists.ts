@@ -3,11 +3,12 @@ import type { Eviction } from '../../../packages/identity/src/eviction/eviction.
 import { encodeEviction } from '../../../packages/identity/src/eviction/eviction-codec.ts'
 import { noEvictions } from '../../../packages/identity/src/eviction/eviction-view.ts'
 import { readEntries, readSignedList } from '../../../packages/identity/src/eviction/list-codec.ts'
-import { signEvictionList, verifyEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
+import { signEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
 import { systemVerifier } from '../../../packages/identity/src/node/keys/signer.ts'
 import { testNodeId } from '../../support/test-authority.ts'
 import { CLUSTER_ID, certifyManager, fixedSigner, NOW, ROOT } from '../pki.ts'
 import { isSame, type Targets } from '../target.ts'
+import { verifyEvictionList } from '../../identity/support/verify-eviction-list.ts'
 
 export const signedListTargets: Targets = {
   evictions: async () => {

@@ -8,10 +8,10 @@ import { createConnectionRegistry, hotTls, serverContextOptions } from '@leastwi
 import * as undici from 'undici'
 import { describe, expect, it, vi } from 'vitest'
 import { endWithCertificate } from '../../../packages/identity/src/node/tls/end-with-certificate.ts'
-import { hotConnector } from '../../../packages/identity/src/node/tls/hot-dispatcher.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { download, H2, overHttp2, withoutLength } from './download-support.ts'
 import { closedAtEnd, machineOptions, memoryCa, testMachine } from './support.ts'
+import { hotDispatcher } from '@leastwise/identity/node/parts'
 
 const CUT = 'UND_ERR_SOCKET'
 
@@ -52,7 +52,7 @@ describe.each([
   it.each(['drain', 'certificate'])('at the end of a %s', async (end) => {
     const [node, sockets] = [await (await testCluster()).issue({ role: 'manager' }), [] as TLSSocket[]]
     const hot = hotTls(node, { admit: (socket) => void sockets.push(socket) })
-    const dispatcher = new undici.Agent({ ...H2, connect: hotConnector(hot, { protocols: ['h2', 'http/1.1'] }) })
+    const { dispatcher } = hotDispatcher(hot, (connect) => new undici.Agent({ ...H2, connect }), { protocols: ['h2', 'http/1.1'] })
     const { result } = await download(serve(serverContextOptions(node)), dispatcher)
     if (end === 'drain') {
       hot.update(node)
@@ -76,7 +76,8 @@ it('undici does not connect again to a server that a registry refuses in the han
   const node = await (await testCluster()).issue({ role: 'manager' })
   const authorize = vi.fn().mockImplementationOnce(() => expect.unreachable())
   const registry = createConnectionRegistry({ authorize })
-  const connect = hotConnector(hotTls(node, { admit: (socket) => registry.bind(socket, {}) }))
-  await expect(download(withoutLength(serverContextOptions(node)), new undici.Agent({ connect }))).rejects.toThrow()
+  const hot = hotTls(node, { admit: (socket) => registry.bind(socket, {}) })
+const { dispatcher } = hotDispatcher(hot, (connect) => new undici.Agent({ connect }))
+  await expect(download(withoutLength(serverContextOptions(node)), dispatcher)).rejects.toThrow()
   expect(authorize).toHaveBeenCalledOnce()
 })

@@ -21,10 +21,10 @@ import {
   type PartDigests,
   withPart,
 } from '../../../packages/identity/src/eviction/list-parts.ts'
-import { verifyEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
 import { MAX_BACKDATE_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
 import { MAX_CHAIN_CERTIFICATES } from '../../../packages/identity/src/verifying/chain.ts'
 import { type TestCluster, testCluster, testClusterId } from '../../support/test-authority.ts'
+import { verifyEvictionList } from '../support/verify-eviction-list.ts'
 
 const NOW = Date.UTC(2026, 10, 22)
 const HOUR_MS = 3_600_000

@@ -17,7 +17,6 @@ import {
   MAX_EVICTION_LIST_BYTES,
   MAX_EVICTION_LIST_LIFETIME_MS,
 } from '../../../packages/identity/src/eviction/list-codec.ts'
-import { verifyEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
 import { rememberingVerifier } from '../../support/remembering-verifier.ts'
 import {
   type TestCluster,
@@ -26,6 +25,7 @@ import {
   testClusterId,
   testNodeId,
 } from '../../support/test-authority.ts'
+import { verifyEvictionList } from '../support/verify-eviction-list.ts'
 
 const verifier = rememberingVerifier()
 const HOUR_MS = 3_600_000

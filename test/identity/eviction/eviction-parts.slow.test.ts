@@ -14,12 +14,13 @@ import { placeOf, targetOf } from '../../../packages/identity/src/eviction/evict
 import { encodeEviction } from '../../../packages/identity/src/eviction/eviction-codec.ts'
 import { isNodeEvicted } from '../../../packages/identity/src/eviction/eviction-set.ts'
 import { cutIntoParts, MAX_PART_BYTES, noParts, withPart } from '../../../packages/identity/src/eviction/list-parts.ts'
-import { signList, verifyEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
+import { signList } from '../../../packages/identity/src/eviction/signed-list.ts'
 import { createEvictionPublisher } from '../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { rememberingVerifier } from '../../support/remembering-verifier.ts'
 import { type TestCluster, type TestNode, testCluster } from '../../support/test-authority.ts'
 import { bookWith, ofNode, signerOf } from '../support/eviction-support.ts'
+import { verifyEvictionList } from '../support/verify-eviction-list.ts'
 
 const verifier = rememberingVerifier()
 const START = Date.UTC(2026, 10, 22)

@@ -18,7 +18,6 @@ import {
   EVICTION_LIST_LIFETIME_MS,
   MAX_EVICTION_LIST_LIFETIME_MS,
 } from '../../../packages/identity/src/eviction/list-codec.ts'
-import { verifyEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
 import {
   createEvictionPublisher,
   EVICTION_BEAT_MS,
@@ -34,6 +33,7 @@ import {
 } from '../../support/test-authority.ts'
 import { bookWith, ofNode, signerOf } from '../support/eviction-support.ts'
 import { crossed, rootOfCluster } from '../support/rotation-support.ts'
+import { verifyEvictionList } from '../support/verify-eviction-list.ts'
 
 const HOUR_MS = 3_600_000
 const START = Date.UTC(2026, 10, 22)

@@ -1,7 +1,7 @@
 import { createHash, webcrypto } from 'node:crypto'
 import { openSigner, systemVerifier } from '@leastwise/identity/node'
 import { openAuthority, parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/parts'
-import { createRoot, DEFAULT_ROOT_LIFETIME_MS, toX509Certificate } from '@leastwise/identity/x509'
+import { createRoot, toX509Certificate } from '@leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { testClusterId } from '../../support/test-authority.ts'
@@ -24,7 +24,7 @@ describe('createRoot', () => {
       dnsNames: [],
       authorityKeyId: null,
       notBefore: second(NOW - 3_600_000),
-      notAfter: second(NOW + DEFAULT_ROOT_LIFETIME_MS),
+      notAfter: second(NOW + 7300 * 24 * 3_600_000),
     })
     expect(certificate.subject.attributes).toEqual([{ type: CN, value: 'swarm-ca' }])
     expect(certificate.issuer).toEqual(certificate.subject)

@@ -10,7 +10,7 @@ import {
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { formatSpiffeBundle } from '../../../packages/identity/src/extras/spiffe/bundle.ts'
-import { federationEvents, MAX_FEDERATED_DOMAINS } from '../../../packages/identity/src/extras/spiffe/federation.ts'
+import { MAX_FEDERATED_DOMAINS } from '../../../packages/identity/src/extras/spiffe/federation.ts'
 import { verifySvidSync } from '../../../packages/identity/src/extras/spiffe/verify-svid.ts'
 import { NOW, type TestDomain, testDomain } from '../support/spiffe-support.ts'
 
@@ -107,10 +107,10 @@ describe('two clusters that exchange bundles', () => {
 
   it('refuse a malformed or foreign bundle, and keep their state', () => {
     const state = run(initial, federate(documentOf(1n, foreign)))
-    const before = federationEvents(state)
+    const before = new Map(state)
     expect(() => run(state, refresh('{}'))).toThrowCode('SPIFFE_BUNDLE_MALFORMED')
     expect(() => run(state, refresh(documentOf(2n, own)))).toThrowCode('SPIFFE_BUNDLE_FOREIGN')
-    expect(federationEvents(state)).toEqual(before)
+    expect(state).toEqual(before)
   })
 
   it('are limited to MAX_FEDERATED_DOMAINS trust domains', () => {
@@ -120,19 +120,6 @@ describe('two clusters that exchange bundles', () => {
       state = run(state, federate(document, parseTrustDomain(`d${number}.test`)))
     expect(() => run(state, federate(document))).toThrowCode('FEDERATION_FULL')
     expect(run(state, refresh(document, parseTrustDomain('d0.test'))).size).toBe(MAX_FEDERATED_DOMAINS)
-  })
-
-  it('restore their federation from its events, which are plain data', () => {
-    const state = run(
-      initial,
-      federate(documentOf(1n, foreign)),
-      refresh(documentOf(2n, foreign, successor)),
-      federate(documentOf(null), parseTrustDomain('third.test')),
-    )
-    const events = JSON.parse(JSON.stringify(federationEvents(state))) as ReturnType<typeof federationEvents>
-    const again = events.reduce(evolve, initial)
-    expect(federationEvents(again)).toEqual(federationEvents(state))
-    expect([...again.keys()]).toEqual([...state.keys()])
   })
 
   it('law: a sequence number never decreases, in whatever order bundles arrive', () => {

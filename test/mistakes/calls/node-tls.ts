@@ -104,10 +104,11 @@ entry(
   'a registry of connections, and a cache of decisions',
   ({ identity }) => {
     const evicted = new Set<string>()
-    const cache = identity.createDecisionCache<boolean>({ max: 1, ttlMs: 1000, clock: systemClock })
+    const decisions = new Map<string, boolean>()
+    const cache = { clear: () => decisions.clear() }
     const registry = identity.createConnectionRegistry({
       caches: [cache],
-      authorize: ({ nodeId }) => !cache.recall(nodeId, 1, () => evicted.has(nodeId)),
+      authorize: ({ nodeId }) => decisions.get(nodeId) ?? !evicted.has(nodeId),
     })
     const peer = port({ ...worker.peer })
     registry.bind(new PassThrough(), peer)
@@ -132,7 +133,6 @@ entry('servers and clients that follow renewals', async ({ identity, canary, log
   await using pool = identity.hotDispatcher(hot, (dial) => new undici.Agent({ connect: dial }), { connect: { crl } })
   const dispatchers = [
     raw(pool).dispatcher,
-    new undici.Agent({ connect: raw(identity.hotConnector(hot, { protocols: ['http/1.1'] })) }),
     raw(identity.createUndiciAgents('test', hot, 'swarm-manager')(undici, { connect: { crl } })),
   ]
   const client = identity.hotHttp2(hot, `https://${host}:${atHttp2}`, { session: { maxSessionMemory: 10 } })

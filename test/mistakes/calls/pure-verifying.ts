@@ -44,7 +44,6 @@ pure(
     const state = applyAll(federation, federation.initial, { type: 'federate', trustDomain: other, document, now })
     const domains = identity.federatedRoots({ trustDomain, roots: [root] }, state)
     for (const domain of [trustDomain, other, other]) domains.rootsOf(domain)
-    identity.federationEvents(state)
     const svid = await identity.verifySvid(chain, { domains, now, verifier, digest })
     identity.verifySvidSync(chain, { domains, now, verifier })
     identity.inTrustDomain(identity.trustDomainOf(identity.spiffeIdOf(trustDomain)))(svid)

@@ -9,6 +9,7 @@ import { entry, pure } from '../support/catalogue.ts'
 import { signal } from '../support/cluster.ts'
 import { type Host, SECRET } from '../support/entry.ts'
 import { bytesOf, data, key, newPath, owner, random, suite, wrapper } from '../support/logs.ts'
+import { wrapKeyring } from '../../raftlog/support/stored-forms.ts'
 
 const { subtle } = webcrypto
 const provider = {
@@ -38,7 +39,6 @@ for (const [name, create] of Object.entries(WRAPPERS))
       host.canary(key)
       const one = await create(host)
       const wrapped = await one.wrap(data)
-      host.raftlog.wrapperIdsOf(wrapped)
       await one.unwrap(wrapped)
       await one.unwrap(wrapped)
     },
@@ -65,7 +65,7 @@ pure(
       id: Buffer.from(raftlog.dekId(canary(dek), suite)).toString('hex'),
       dek,
     })
-    const ring = await raftlog.wrapKeyring(
+    const ring = await wrapKeyring(
       { current: open(raftlog.createDek(random)), pending: open(key) },
       wrapper,
       suite,
@@ -73,12 +73,10 @@ pure(
     await raftlog.openKeyring(raftlog.decodeKeyring(raftlog.encodeKeyring(ring)), wrapper, suite, owner)
     const same = (bytes: Uint8Array) => bytes as Uint8Array<ArrayBuffer>
     const none = { id: 'none', wrap: same, unwrap: same }
-    const clear = await raftlog.wrapKeyring({ current: { id: '', dek: bytesOf(32) }, pending: null }, none, suite)
+    const clear = await wrapKeyring({ current: { id: '', dek: bytesOf(32) }, pending: null }, none, suite)
     expect((await raftlog.openKeyring(clear, none, suite)).current.dek).toSatisfy((dek: Uint8Array) => dek[0] === 1)
     await raftlog.openKeyring(await wrapBoundKey(key, owner, { wrapper, suite }), wrapper, suite, owner)
-    raftlog.stepRotation({ phase: 'stable', current: 'a' }, { type: 'rotation-requested', fresh: 'b' })
     const shares = raftlog.splitUnlockKey(key, { k: 2, n: 3, random }).map(canary)
-    raftlog.describeShare(shares[0]!)
     raftlog.combineShares(shares)
     await raftlog.clearWrapper.unwrap(await raftlog.clearWrapper.wrap(bytesOf(32)))
   },

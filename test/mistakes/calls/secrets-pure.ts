@@ -69,14 +69,10 @@ pure(
   'assignment sets',
   ({ secrets }) => {
     const set = secrets.decodeAssignmentSet(secrets.encodeAssignmentSet(secrets.completeSet(assignments)))
-    const none = { secrets: [], tasks: [] }
     secrets.checkSet('', set)
-    secrets.incrementalSet(assignments, none, '1')
-    return secrets
-      .applySet({ cursor: '', assignments: none }, set)
-      .assignments.secrets.map(({ value }) => isRight(value))
+    return set.changes.flatMap(({ item }) => ('secret' in item ? [isRight(item.secret.value)] : []))
   },
-  { reused: { 'completeSet 0, applySet 1': 'view' }, logged: { 'encodeAssignmentSet result': 'asked' } },
+  { reused: { 'completeSet 0': 'view' }, logged: { 'encodeAssignmentSet result': 'asked' } },
 )
 
 pure(
@@ -105,7 +101,7 @@ pure(
   async ({ secrets, fails }) => {
     const mount = secrets.memoryMount({ capacityBytes: 1000 })
     const plan = secrets.planDelivery('t1', [...references, { ...references[0]!, target: 'other' }], { uid: 1, gid: 1 })
-    await secrets.deliver(mount, plan, secrets.restrict(reader, ['s1']), { signal, replace: true })
+    await secrets.deliver(mount, plan, reader, { signal, replace: true })
     const files = [{ name: 'pin', value: new secrets.Secret(SECRET).clone(), ...owner }]
     secrets.checkFiles('t2', files)
     await fails(() =>
@@ -114,22 +110,20 @@ pure(
     await mount.place('t2', plan.directory, files, { signal })
     await (await mount.exchange('t1', files, { signal }))()
     const found = (await mount.list()).map((id) => isRight(mount.files(id)!.get('pin')!.value))
-    return [found, await secrets.withdrawExcept(mount, ['t1']), await secrets.withdraw(mount, 't1')]
+    return [found, await secrets.withdraw(mount, 't2'), await secrets.withdraw(mount, 't1')]
   },
   { names: { 'memoryMount.place 2': 'once' } },
 )
 
 pure(
-  'templates and a cache',
+  'templates',
   async ({ secrets }) => {
     const template = await secrets.parseTemplate('{{ pin }}{{ other }}', 'none')
     secrets.renderTemplate(template, new Map(secrets.filesOf(template).map((file) => [file, new Secret(SECRET)])))
     const files = { references: [...references, { ...references[0]!, target: 'other' }], reader }
     const made = secrets.withTemplates(files, secrets.readTemplates(JSON.stringify({ both: template })))
-    using cache = secrets.cachedReader(made.reader, { ttlMs: 1000, maxBytes: 1000, clock: secrets.createManualClock() })
-    for (const { secretId } of made.references) (await cache.read(secretId, { signal }))[Symbol.dispose]()
-    cache.forget('template-0')
-    return [cache.size(), isRight(await cache.read('s1', { signal }))]
+    for (const { secretId } of made.references) (await made.reader.read(secretId, { signal }))[Symbol.dispose]()
+    return isRight(await made.reader.read('s1', { signal }))
   },
   { names: { 'renderTemplate 0.as': 'literal' } },
 )
@@ -137,7 +131,7 @@ pure(
 pure(
   'names and the texts of the kernel',
   ({ secrets }) => {
-    secrets.formatReference(secrets.parseReference('source=db,mode=0440'))
+    secrets.parseReference('source=db,mode=0440')
     for (const check of [secrets.checkTarget, secrets.parseSecretName, secrets.parseService]) check('db')
     secrets.mountOf(secrets.parseMountInfo('1 0 0:1 / /run rw - tmpfs tmpfs rw\n'), '/run')
     secrets.parseSwaps('Filename Type Size Used Priority\n/swap file 4 0 -2\n')

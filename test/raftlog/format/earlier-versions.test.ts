@@ -3,11 +3,12 @@ import { join } from 'node:path'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { clearWrapper, type KeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeKeyring, encodeKeyring, openKeyring, wrapKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
+import { decodeKeyring, encodeKeyring, openKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
 import { openSealedLog } from '../../../packages/raftlog/src/log/file-log.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { partsOn, readAll, utf8 } from '../support/log-support.ts'
+import { wrapKeyring } from '../support/stored-forms.ts'
 
 interface Stored {
   readonly clusterId: string

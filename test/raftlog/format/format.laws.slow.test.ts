@@ -17,9 +17,10 @@ import {
   snapshotName,
   temporaryName,
 } from '../../../packages/raftlog/src/format/file-names.ts'
-import { decodeFrameHead, encodeFrameHead, openFrame } from '../../../packages/raftlog/src/format/frame.ts'
+import { decodeFrameHead, openFrame } from '../../../packages/raftlog/src/format/frame.ts'
 import { decodeHardState, encodeHardState, MAX_STATE_BYTES } from '../../../packages/raftlog/src/format/hard-state.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
+import { encodeFrameHead } from '../support/stored-forms.ts'
 
 const dek = createDek(seededRandom(5))
 const u63 = fc.bigInt({ min: 0n, max: (1n << 63n) - 1n })

@@ -1,16 +1,12 @@
 import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
 import { clearWrapper, derivedKeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import {
-  decodeKeyring,
-  MAX_WRAPPED_BYTES,
-  openKeyring,
-  wrapKeyring,
-} from '../../../packages/raftlog/src/keys/keyring.ts'
+import { decodeKeyring, MAX_WRAPPED_BYTES, openKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
 import { keyOfSalt, openSalted } from '../../../packages/raftlog/src/keys/salted-box.ts'
 import { hash512 } from '../../../packages/raftlog/src/keys/secretbox.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { craftedLog } from '../support/crafted-files.ts'
+import { wrapKeyring } from '../support/stored-forms.ts'
 
 const KEK = seededRandom(1).bytes(32)
 

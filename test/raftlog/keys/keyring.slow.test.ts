@@ -4,16 +4,10 @@ import { clearWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createDek, dekId } from '../../../packages/raftlog/src/format/data-key.ts'
-import {
-  decodeKeyring,
-  encodeKeyring,
-  type Keyring,
-  type OpenKeyring,
-  openKeyring,
-  wrapKeyring,
-} from '../../../packages/raftlog/src/keys/keyring.ts'
+import { decodeKeyring, encodeKeyring, type Keyring, type OpenKeyring, openKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { contains } from '../support/log-support.ts'
+import { wrapKeyring } from '../support/stored-forms.ts'
 
 const random = seededRandom(11)
 const kek = random.bytes(32)

@@ -1,9 +1,7 @@
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { clearWrapper, type KeyWrapper, type SealedLog, unlockKeyWrapper } from '@leastwise/raftlog/parts'
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decodeKeyring, openKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
-import { type DekState, stepRotation } from '../../../packages/raftlog/src/keys/rotation.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { contains, createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
@@ -25,29 +23,6 @@ const deksOf = async (disk: CrashDisk, wrapper: KeyWrapper): Promise<string[]> =
 /** Ids of the data keys that the files on the disk are sealed under. */
 const keysInUse = (disk: CrashDisk): Set<string> =>
   new Set([...disk.contents.values()].map(({ bytes }) => Buffer.from(bytes.subarray(32, 48)).toString('hex')))
-
-describe('stepRotation', () => {
-  it('law: any number of requests during a rotation cause exactly one further rotation', () => {
-    fc.assert(
-      fc.property(fc.integer({ min: 1, max: 20 }), (requests) => {
-        let state: DekState = { phase: 'stable', current: 'k0' }
-        let fresh = 0
-        const next = (): string => `k${(fresh += 1)}`
-        for (let nth = 0; nth < requests; nth += 1)
-          state = stepRotation(state, { type: 'rotation-requested', fresh: next() })
-        state = stepRotation(state, { type: 'old-key-unused', fresh: next() })
-        expect(state.phase).toBe(requests > 1 ? 'rotating' : 'stable')
-        state = stepRotation(state, { type: 'old-key-unused', fresh: next() })
-        expect(state.phase).toBe('stable')
-      }),
-    )
-  })
-
-  it('leaves a stable state alone when there is nothing to finish', () => {
-    const state: DekState = { phase: 'stable', current: 'k0' }
-    expect(stepRotation(state, { type: 'old-key-unused', fresh: 'k1' })).toBe(state)
-  })
-})
 
 describe('rotating the data key', () => {
   it('leaves no file under the old key, and no trace of the old key', async () => {

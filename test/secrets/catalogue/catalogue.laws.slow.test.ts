@@ -13,14 +13,9 @@ import {
 } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import {
-  type AssignmentView,
-  applySet,
-  FRESH_CURSOR,
-  incrementalSet,
-} from '../../../packages/secrets/src/assignments/assignment-set.ts'
 import { inspectSecret, secretVersions } from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { bytesOf, createSecret, driveCatalogue, textOf } from './catalogue-driver.ts'
+import { incrementalSet } from '../assignments/incremental-set.ts'
 
 const SECRETS = ['s0', 's1', 's2', 's3', 's4']
 const TASKS = ['t0', 't1', 't2', 't3', 't4', 't5']
@@ -366,30 +361,24 @@ it('replaying the log, or the shortest history, gives the same state of the cata
   )
 })
 
-it('incremental sets give the same result as a complete set, for a view and for a hold', () => {
+it('incremental sets give the same result as a complete set', () => {
   fc.assert(
     fc.property(commands, nodeId, (list, node) => {
       const { run, state } = driveCatalogue()
       const hold = createHold<GrantedTask>()
       const first = completeSet(assignmentsOf(state(), node))
-      let view: AssignmentView<GrantedTask> = applySet(
-        { cursor: FRESH_CURSOR, assignments: { secrets: [], tasks: [] } },
-        first,
-      )
       let sent = assignmentsOf(state(), node)
       hold.apply(first)
       for (const one of list) {
         attempt(run, one)
         const next = assignmentsOf(state(), node)
-        const set = incrementalSet(sent, next, view.cursor)
+        const set = incrementalSet(sent, next, hold.cursor())
         if (set === null) {
           expect(shown(next)).toEqual(shown(sent))
           continue
         }
-        view = applySet(view, set)
         hold.apply(set)
         sent = next
-        expect(shown(view.assignments)).toEqual(shown(applySet(view, completeSet(next)).assignments))
         expect(hold.ids()).toEqual(next.secrets.map(({ id }) => id))
         expect(
           hold
@@ -397,7 +386,7 @@ it('incremental sets give the same result as a complete set, for a view and for 
             .map(({ id }) => id)
             .sort(),
         ).toEqual(next.tasks.map(({ id }) => id))
-        expect(hold.cursor()).toBe(view.cursor)
+        expect(hold.cursor()).toBe(set.resultsIn)
       }
     }),
     { numRuns: 200 },

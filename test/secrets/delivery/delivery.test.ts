@@ -1,16 +1,5 @@
-import {
-  deliver,
-  type GrantReference,
-  memoryMount,
-  planDelivery,
-  Secret,
-  type SecretMount,
-  type SecretReader,
-  SecretsError,
-  withdraw,
-} from '@leastwise/secrets/parts'
+import { deliver, type GrantReference, memoryMount, planDelivery, Secret, type SecretReader, withdraw } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
-import { withdrawExcept } from '../../../packages/secrets/src/delivery/delivery.ts'
 import { MAX_REFERENCES } from '../../../packages/secrets/src/reference.ts'
 import { fullMountContract, secretMountContract } from '../../ports/secret-mount.ts'
 import { bytesOf, textOf } from '../catalogue/catalogue-driver.ts'
@@ -130,10 +119,7 @@ describe('deliver', () => {
     expect(await mount.list()).toEqual([])
   })
 
-  it.each([
-    ['withdraw', async (mount: SecretMount) => await withdraw(mount, 't1')],
-    ['withdrawExcept', async (mount: SecretMount) => await withdrawExcept(mount, ['t2'])],
-  ])('is aborted by %s while it waits for a slow reader', async (_, end) => {
+  it('is aborted by withdraw while it waits for a slow reader', async () => {
     const mount = memoryMount()
     const given: Secret[] = []
     const answers: (() => void)[] = []
@@ -148,28 +134,14 @@ describe('deliver', () => {
     const one = { ...plan, files: plan.files.slice(0, 1) }
     const ended = deliver(mount, one, slow, { signal })
     const other = deliver(mount, { ...one, taskId: 't2' }, slow, { signal })
-    await end(mount)
+    await withdraw(mount, 't1')
     for (const answer of answers) answer()
     await expect(ended).rejects.toThrowCode('TASK_WITHDRAWN')
     expect([await other, await mount.list()]).toEqual(['/memory/t2', ['t2']])
     expect(given.map(({ wiped }) => wiped)).toEqual([true, true])
   })
 
-  it('withdraws the other tasks when the files of one cannot be wiped', async () => {
-    const mount = memoryMount()
-    for (const taskId of ['t1', 't2', 't3']) await mount.place(taskId, plan.directory, [], { signal })
-    const stuck: SecretMount = {
-      ...mount,
-      withdraw: async (taskId) => {
-        if (taskId === 't1') throw new SecretsError('MOUNT_FAILED', 'in use')
-        return await mount.withdraw(taskId)
-      },
-    }
-    await expect(withdrawExcept(stuck, [])).rejects.toThrowCode('MOUNT_FAILED')
-    expect(await mount.list()).toEqual(['t1'])
-  })
-
-  it('is undone by withdraw for one task and by withdrawExcept for all others, which wipe the files', async () => {
+  it('is undone by withdraw, which wipes the files of that task', async () => {
     const mount = memoryMount()
     const { reader } = watchedReader({ s1: 'one', s2: 'two' })
     for (const taskId of ['t1', 't2', 't3']) await deliver(mount, { ...plan, taskId }, reader, { signal })
@@ -177,8 +149,7 @@ describe('deliver', () => {
     expect(await withdraw(mount, 't2')).toBe(true)
     expect(await withdraw(mount, 't2')).toBe(false)
     expect(kept?.value.wiped).toBe(true)
-    expect(await withdrawExcept(mount, ['t3', 't9'])).toEqual(['t1'])
-    expect(await mount.list()).toEqual(['t3'])
+    expect(await mount.list()).toEqual(['t1', 't3'])
   })
 })
 

@@ -15,7 +15,6 @@ import { noEvictions } from '@leastwise/identity/parts'
 import { openSecrets } from '@leastwise/secrets/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { verifyEvictionList } from '../../../../packages/identity/src/eviction/signed-list.ts'
 import { encodeCommonName } from '../../../../packages/identity/src/node/blocks/request-subject.ts'
 import { signCsr } from '../../../../packages/identity/src/request/csr.ts'
 import { blocks } from '../../../docs/blocks.ts'
@@ -26,6 +25,7 @@ import state from '../../../vectors/identity/block-protocol-state.json' with { t
 import { closedAtEnd, listen } from '../support.ts'
 import { fields, LINK_PREFIX, LIST_PREFIX, readList } from './specified-formats.ts'
 import { ANONYMOUS, call, openServer, send, V1, watchWarnings } from './support.ts'
+import { verifyEvictionList } from '../../support/verify-eviction-list.ts'
 
 const PAGE = readFileSync(new URL('../../../../docs/contributing/formats/block-protocol.md', import.meta.url), 'utf8')
 const [UTF8_STRING, PRINTABLE_STRING] = [0x0c, 0x13]

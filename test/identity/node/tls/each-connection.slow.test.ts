@@ -24,7 +24,6 @@ import {
 import { evictionBook, viewOf } from '@leastwise/identity/parts'
 import * as undici from 'undici'
 import { onTestFinished } from 'vitest'
-import { hotConnector } from '../../../../packages/identity/src/node/tls/hot-dispatcher.ts'
 import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 import { closedAtEnd, memoryCa, newGrant } from '../../blocks/support.ts'
@@ -215,12 +214,6 @@ const HOT_TLS: readonly Way[] = [
     keeps: 'beyond an eviction',
     takesCheck: true,
     copy: 'fails',
-  },
-  {
-    name: 'hotConnector',
-    open: hot((tls) => withFetch((own) => new undici.Agent({ connect: hotConnector(tls, { connect: own }) }))),
-    keeps: 'beyond an eviction',
-    takesCheck: true,
   },
   {
     name: 'hotDispatcher',

@@ -15,7 +15,6 @@ import {
 } from '@leastwise/identity/node/parts'
 import { type EvictionBook, evictionBook, notEvicted, type PeerIdentity, viewOf } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { createDecisionCache } from '../../../../packages/identity/src/node/extras/decision-cache/decision-cache.ts'
 import { type TestCluster, type TestNode, testCluster } from '../../../support/test-authority.ts'
 import { dial, identityOf, listen } from '../../support/tls-support.ts'
 
@@ -136,14 +135,11 @@ describe('on eviction', () => {
 
   it('cached decisions are dropped before the peers are checked again', () => {
     let book = evictionBook.initial
-    const cache = createDecisionCache<true>({ max: 10, ttlMs: DAY_MS, clock: { now: () => now } })
+    const cache = new Set<string>()
     const judge = notEvicted({ readView: () => viewOf(book), now: () => now, whenStale: 'refuse' })
     const cached = (peer: PeerIdentity): void => {
-      // The epoch is constant here, so the decision changes only if the registry clears the cache.
-      cache.recall(peer.nodeId, 1, () => {
-        judge(peer)
-        return true
-      })
+      if (!cache.has(peer.nodeId)) judge(peer)
+      cache.add(peer.nodeId)
     }
     const registry = createConnectionRegistry({ authorize: cached, caches: [cache] })
     const peer = {
@@ -166,15 +162,5 @@ describe('on eviction', () => {
     expect(() => {
       cached(peer)
     }).toThrowCode('PEER_EVICTED')
-    // Without a registry, using the sequence number of the view as the epoch has the same effect.
-    const byEpoch = createDecisionCache<true>({ max: 10, ttlMs: DAY_MS, clock: { now: () => now } })
-    const ask = (): true =>
-      byEpoch.recall('k', viewOf(book).sequence, () => {
-        judge({ ...peer, nodeId: good.nodeId })
-        return true
-      })
-    expect(ask()).toBe(true)
-    book = evict(book, good)
-    expect(ask).toThrowCode('PEER_EVICTED')
   })
 })

@@ -2,13 +2,13 @@ import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/r
 import { anyOf, clearWrapper, type KeyWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { wrapperIdsOf } from '../../../../packages/raftlog/src/extras/key-wrappers/any-of.ts'
 import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { crashDisk } from '../../support/crash-disk.ts'
 import { startPlugIn } from '../../support/keepers-plug-in.ts'
 import { createOn, openOn, readAll, utf8 } from '../../support/log-support.ts'
+import { wrapperIdsOf } from '../../support/stored-forms.ts'
 
 const KEY = new Uint8Array(32).fill(0x42)
 const random = seededRandom(11)

@@ -2,8 +2,9 @@ import { inspect } from 'node:util'
 import { combineShares, RaftLogError, splitUnlockKey } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { formatShare, parseShare, type Share } from '../../../../packages/raftlog/src/extras/key-wrappers/share-text.ts'
-import { describeShare, subsets } from '../../../../packages/raftlog/src/extras/key-wrappers/unlock-shares.ts'
+import { subsets } from '../../../../packages/raftlog/src/extras/key-wrappers/unlock-shares.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
+import { describeShare } from '../../support/stored-forms.ts'
 
 const KEY = Uint8Array.from({ length: 32 }, (_, at) => 255 - at * 7)
 const split = (k: number, n: number, seed = 1): readonly string[] =>

@@ -3,10 +3,10 @@ import { inspect } from 'node:util'
 import { type SubtleWrapping, webCryptoWrapper } from '@leastwise/raftlog/node/parts'
 import { anyOf, type KeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { wrapperIdsOf } from '../../../../packages/raftlog/src/extras/key-wrappers/any-of.ts'
 import type { WebCryptoWrapperOptions } from '../../../../packages/raftlog/src/extras/key-wrappers/web-crypto.ts'
 import { keyWrapperContract } from '../../../ports/key-wrapper.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
+import { wrapperIdsOf } from '../../support/stored-forms.ts'
 
 type Subtle = SubtleWrapping<webcrypto.CryptoKey>
 type Parts = WebCryptoWrapperOptions<webcrypto.CryptoKey>

@@ -22,7 +22,6 @@ import { ownWrapper } from '../../../../packages/base/src/copies/unwrapped-keys.
 import { encodeUnlockKey } from '../../../../packages/base/src/text/unlock-key-text.ts'
 import { labelledHash } from '../../../../packages/raftlog/src/extras/key-wrappers/labelled-hash.ts'
 import { parseShare } from '../../../../packages/raftlog/src/extras/key-wrappers/share-text.ts'
-import { describeShare } from '../../../../packages/raftlog/src/extras/key-wrappers/unlock-shares.ts'
 import { keyOfSalt, SALTED_MARK, WRAPPER_SALT_BYTES } from '../../../../packages/raftlog/src/keys/salted-box.ts'
 import { hash512 } from '../../../../packages/raftlog/src/keys/secretbox.ts'
 import { createUnlockKeys } from '../../../../packages/raftlog/src/node/keys/unlock-keys.ts'
@@ -123,7 +122,6 @@ it('the shares of an unlock key stay in no buffer after they are made, described
   const drawn = vi.spyOn(random, 'bytes')
   const { result, copiesOf } = await watchBuffers(() => {
     const shares = splitUnlockKey(key, { k: 2, n: 3, random })
-    describeShare(shares[0]!)
     return { shares, combined: combineShares(shares) }
   })
   expect(result.combined).toEqual(key)

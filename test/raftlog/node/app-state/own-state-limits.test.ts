@@ -1,22 +1,15 @@
-import {
-  AppState,
-  copyPlainData,
-  decodePlainDataListItems,
-  openLogStore,
-  parseVersionedDeciders,
-  StateHistory,
-} from '@leastwise/raftlog/node/internal'
+import { AppState, decodePlainDataListItems, openLogStore, parseVersionedDeciders, StateHistory } from '@leastwise/raftlog/node/internal'
 import { memoryLog, RaftLogError } from '@leastwise/raftlog/parts'
 import { describe, expect, it, vi } from 'vitest'
 import {
   MAX_CHECK_BUDGET_BYTES,
   MutationGuard,
 } from '../../../../packages/raftlog/src/node/app-state/mutation-guard.ts'
-import { parseTagged } from '../../../../packages/raftlog/src/node/app-state/tagged-json.ts'
+import { parseTagged, stringifyTagged } from '../../../../packages/raftlog/src/node/app-state/tagged-json.ts'
 
 describe('plain data', () => {
   it('keeps an object whose key looks like a type tag', () =>
-    expect(copyPlainData({ $big: '1' })).toEqual({ $big: '1' }))
+    expect(parseTagged(stringifyTagged({ $big: '1' }))).toEqual({ $big: '1' }))
 
   it.each(['{1]', '[1}', '[', ''])('refuses %j as a list', (text) => {
     expect(() => [...decodePlainDataListItems(Buffer.from(text), RaftLogError)]).toThrowCode('JOURNAL_UNREADABLE')

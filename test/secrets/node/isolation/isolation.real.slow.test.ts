@@ -368,7 +368,7 @@ describe.runIf(canDropUser())(
       const out = await text(task.child.stdout)
       await task.exited
       const tasks = await mount.list()
-      await core.withdrawExcept(mount, [])
+      for (const taskId of tasks) await core.withdraw(mount, taskId)
       const { rmdirSync, readdirSync } = await import('node:fs')
       const left = readdirSync(mount.root)
       rmdirSync(mount.root)

@@ -26,7 +26,6 @@ import { inspect } from 'node:util'
 import { chooseTmpfs, type TmpfsMount } from '@leastwise/secrets/node/parts'
 import { type FileOwner, Secret, type SecretFile, SecretsError } from '@leastwise/secrets/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { withdrawExcept } from '../../../../packages/secrets/src/delivery/delivery.ts'
 import { MAX_SECRET_BYTES } from '../../../../packages/secrets/src/limits.ts'
 import { tmpfsCandidates } from '../../../../packages/secrets/src/node/tmpfs/choose-tmpfs.ts'
 import { swapActive } from '../../../../packages/secrets/src/node/tmpfs/swap.ts'
@@ -275,7 +274,7 @@ describe('a mount on a real tmpfs', requires('tmpfs'), () => {
           holder.kill('SIGKILL')
         })
         await once(holder.stdout, 'data')
-        await expect(withdrawExcept(mount, [])).rejects.toThrowCode('MOUNT_FAILED')
+        await expect(mount.withdraw('t1')).rejects.toThrowCode('MOUNT_FAILED')
         expect([await mount.list(), existsSync(join(root, 't1')), readFileSync(reading)]).toEqual([
           ['t1'],
           false,
