@@ -3,7 +3,18 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import { inCluster, parseNodeSubject } from '@leastwise/identity/internal'
-import { clientContextOptions, createNodeKey, exportPrivateKey, openSigner, peerOf, serverContextOptions, systemDigest, systemRandom, systemVerifier, type TlsIdentity } from '@leastwise/identity/node/parts'
+import {
+  clientContextOptions,
+  createNodeKey,
+  exportPrivateKey,
+  openSigner,
+  peerOf,
+  serverContextOptions,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+  type TlsIdentity,
+} from '@leastwise/identity/node/parts'
 import {
   allOf,
   allowRoles,
@@ -92,9 +103,7 @@ export const authorize: Area = async function* (effort) {
   try {
     const trust = { roots, clusterId, now: NOW }
     if (peerOf(socket, trust) === null) throw new Error('the peer was not proven')
-    const warm = [
-      many('the socket', () => peerOf(socket, trust)),
-    ]
+    const warm = [many('the socket', () => peerOf(socket, trust))]
     for (const standing of await race(warm, effort))
       yield nanoseconds('authorization, warm', standing.name, standing, 250)
   } finally {

@@ -1,4 +1,3 @@
-// TypeScript 7 explains a wrong call only by the last overload, so that one must know each option.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

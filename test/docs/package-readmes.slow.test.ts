@@ -68,12 +68,4 @@ describe('a small package alone', () => {
     const flags = ['--no-experimental-detect-module', '--no-experimental-require-module']
     expect(await run(projectWith('identity'), program, ...flags)).toBe('CN=swarm-ca RSASSA-PKCS1-v1_5\n')
   })
-
-  it('has a defaultCrypto that is an instance of the class of @peculiar/webcrypto, before its first use', async () => {
-    const program = `
-      import { defaultCrypto } from 'leastwise/identity/x509'
-      import { Crypto } from '@peculiar/webcrypto'
-      console.log(defaultCrypto instanceof Crypto, defaultCrypto instanceof Map)`
-    expect(await run(projectWith('identity'), program)).toBe('true false\n')
-  })
 })

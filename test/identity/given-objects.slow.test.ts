@@ -17,7 +17,7 @@ import {
   verifyRecovery,
 } from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
 import { formatSpiffeBundle } from '../../packages/identity/src/extras/spiffe/bundle.ts'
-import { } from '../../packages/identity/src/extras/spiffe/federation.ts'
+import {} from '../../packages/identity/src/extras/spiffe/federation.ts'
 import { verifySvidSync } from '../../packages/identity/src/extras/spiffe/verify-svid.ts'
 import { managerOfIntermediate } from '../../packages/identity/src/intermediate/intermediate-manager.ts'
 import { presentedChain } from '../../packages/identity/src/node/tls/peer-of.ts'
@@ -229,8 +229,6 @@ const trustWith = (given: identity.Certificate) => ({ ...trust, roots: [given] }
 const domainsWith = (given: identity.Certificate) => ({ ...ports, domains: { rootsOf: () => [given] } })
 const trustDomain = identity.parseTrustDomain('shop.example')
 const spiffeBundle = (given: identity.Certificate) => ({ sequence: 1n, refreshHintMs: null, roots: [given] })
-const federationWith = (given: identity.Certificate): identity.Federation =>
-  new Map([[trustDomain, { bundle: spiffeBundle(given), updatedAt: now }]])
 
 /** Returns the body of the request, which names the key of the issuer. */
 async function revokeUnder(given: identity.Certificate): Promise<string> {

@@ -26,6 +26,7 @@ import { crossSignRoot } from '../../packages/identity/src/rotation/cross-sign.t
 import { importAuthority } from '../../packages/identity/src/rotation/import-authority.ts'
 import { verifyPathSync } from '../../packages/identity/src/verifying/verify-path.ts'
 import { goodAnswer, URL_1 } from '../identity/support/external-support.ts'
+import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 import { forge } from '../trust/forge.ts'
 import { type CheckingCallback, describeCheckingCallbacks } from './support/checking-callbacks.ts'
 import {
@@ -53,7 +54,6 @@ import { openBlocks } from './support/members.ts'
 import { pass } from './support/mistakes.ts'
 import { isServed, listen, respond } from './support/network.ts'
 import { crossSigned, nextKey, nextRoot, operator, operatorGrant } from './support/pure-fixtures.ts'
-import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 
 type Run<Callback> = (callback: Callback) => unknown
 

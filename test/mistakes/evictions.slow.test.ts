@@ -9,6 +9,7 @@ import {
 } from '../../packages/identity/src/eviction/eviction-set.ts'
 import { withEvictionList } from '../../packages/identity/src/eviction/eviction-view.ts'
 import { mayRenew, member } from '../../packages/identity/src/verifying/authorizer.ts'
+import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 import {
   ca,
   clusterId,
@@ -30,7 +31,6 @@ import {
 } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
 import { IN_SECONDS } from './support/reasons.ts'
-import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 
 const { peer } = worker
 const { nodeId } = peer

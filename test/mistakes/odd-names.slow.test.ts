@@ -1,8 +1,8 @@
 // No id or name, however close to another, gives a task the secret of another task.
 import * as secrets from '@leastwise/secrets/parts'
 import { expect, it } from 'vitest'
-import { signal } from './support/cluster.ts'
 import { incrementalSet } from '../secrets/assignments/incremental-set.ts'
+import { signal } from './support/cluster.ts'
 
 const { initial, decide, evolve } = secrets.secretCatalogue
 const IDS = ['db', 'DB', 'db.web', 'db.next', 'db.previous', 'db.web.next', 'db.web.1', 'constructor', '1']

@@ -4,7 +4,22 @@ import { PassThrough } from 'node:stream'
 import { connect, type TLSSocket } from 'node:tls'
 import * as node from '@leastwise/identity/node/parts'
 import { noEvictions } from '@leastwise/identity/parts'
-import { CHECKS, DAY_MS, domains, evictionOf, hold, LIMITS, manager, now, otherClusterId, otherRoot, root, trust, viewWith, worker } from './support/cluster.ts'
+import {
+  CHECKS,
+  DAY_MS,
+  domains,
+  evictionOf,
+  hold,
+  LIMITS,
+  manager,
+  now,
+  otherClusterId,
+  otherRoot,
+  root,
+  trust,
+  viewWith,
+  worker,
+} from './support/cluster.ts'
 import { callWith, callWithSurplus, decision } from './support/decision.ts'
 import { OTHER_SERVERS } from './support/members.ts'
 import { pass, refuse, returnedRefusals } from './support/mistakes.ts'

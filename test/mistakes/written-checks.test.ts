@@ -7,6 +7,7 @@ import { verifyVouched } from '../../packages/identity/src/external/vouched.ts'
 import { isRootVouchedFor } from '../../packages/identity/src/extras/phased-rotation/vouched-root.ts'
 import { verifyingSigner } from '../../packages/identity/src/issuing/signer-check.ts'
 import { importAuthority } from '../../packages/identity/src/rotation/import-authority.ts'
+import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 import {
   ca,
   clusterId,
@@ -24,7 +25,6 @@ import {
 } from './support/cluster.ts'
 import { callWith } from './support/decision.ts'
 import { crossSigned, nextKey, nextRoot, operator } from './support/pure-fixtures.ts'
-import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 
 describe('an authorizer in allOf', () => {
   const authorize = (result: unknown) => () => identity.allOf(() => result)(worker.peer)

@@ -10,10 +10,10 @@ import {
 } from '@leastwise/identity/parts'
 import { withEvictionList } from '../../packages/identity/src/eviction/eviction-view.ts'
 import { mayRenew, member } from '../../packages/identity/src/verifying/authorizer.ts'
+import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 import type { Change, Order } from './replica.ts'
 import { codeOf, DAY_MS, later, SECOND_MS, type Sim, type SimNode } from './sim.ts'
 import type { BundleKind } from './trust-law.ts'
-import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 
 /** How long a list is good for; a new one is signed long before. */
 const LIST_LIFE_MS = 7 * DAY_MS

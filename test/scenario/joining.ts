@@ -12,10 +12,10 @@ import {
 } from '@leastwise/tokens/parts'
 import { joinBundleAt, joinBundlesOf } from '../../packages/identity/src/rotation/bundles.ts'
 import { createTokenSecret } from '../../packages/tokens/src/token-secret.ts'
+import { formatJoinToken } from '../tokens/format-join-token.ts'
 import { ask, newNode } from './nodes.ts'
 import { NODES_PER_TOKEN } from './requests.ts'
 import { later, SECOND_MS, type Sim, type SimNode } from './sim.ts'
-import { formatJoinToken } from '../tokens/format-join-token.ts'
 
 /** As stock engines do: the bundle is asked for five times, two seconds apart. */
 const POLLS = 5

@@ -1,8 +1,7 @@
 import { spawnSync } from 'node:child_process'
-import { readdirSync, readFileSync, rmSync } from 'node:fs'
+import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { ROOT } from '../architecture/repository.ts'
 import { buildProgram, filesOf } from '../support/build-program.ts'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
@@ -10,14 +9,10 @@ import { tempDir } from '../support/temp-dir.ts'
 const FILES = filesOf('examples/pure-cluster')
 
 describe('examples/pure-cluster', () => {
-  it('imports no block, no part and nothing deprecated, and has no cast', () => {
+  it('imports no block and no part, and has no cast', () => {
     const text = [...FILES].flatMap(([name, content]) => (name.endsWith('.ts') ? [content] : [])).join('')
     const imports = [...text.matchAll(/\{([^{}]+)\} from 'leastwise\/(\w+)(\/node)?'/g)]
     expect(imports).toHaveLength(text.match(/from 'leastwise/g)!.length)
-    for (const [, list, name, node = ''] of imports) {
-      const inFront = readFileSync(join(ROOT, `packages/${name}/src${node}/index.ts`), 'utf8').match(/\w+/g)
-      expect(inFront).toEqual(expect.arrayContaining(list!.match(/\w+/g)!))
-    }
     expect(text).not.toMatch(/open(Ca|Identity|JoinTokens|Secrets|Journal)\b|receiveSecrets/)
     expect(text.replaceAll(/(^import |^ +\* |\/[/*]).*/gm, '')).not.toMatch(/\b(as|any)\b/)
   })

@@ -11,8 +11,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseId } from '../../packages/tokens/src/id.ts'
 import { codePoint } from '../support/code-point.ts'
-import { engineVectors, joinTokenVectors, toHex } from './vectors.ts'
 import { formatJoinToken } from './format-join-token.ts'
+import { engineVectors, joinTokenVectors, toHex } from './vectors.ts'
 
 const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
 const oneOf = (letters: string) => fc.nat(letters.length - 1).map((at) => letters.charAt(at))

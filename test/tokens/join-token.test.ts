@@ -2,8 +2,8 @@ import { MAX_JOIN_TOKEN_CHARS } from '@leastwise/base'
 import { createJoinToken, parseJoinToken, TokenError, TokenSecret } from '@leastwise/tokens/internal'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
-import { engineVectors, fromHex, joinTokenVectors, toHex } from './vectors.ts'
 import { formatJoinToken } from './format-join-token.ts'
+import { engineVectors, fromHex, joinTokenVectors, toHex } from './vectors.ts'
 
 const V1 = joinTokenVectors[0]!.text
 const V2 = joinTokenVectors.find((vector) => vector.version === 2 && vector.fips)!.text

@@ -5,9 +5,9 @@ import { describe, expect, it } from 'vitest'
 import { createLeakScanner } from '../../packages/tokens/src/extras/leak-scanner/leak-scanner.ts'
 import { codePoint } from '../support/code-point.ts'
 import { seededRandom } from '../support/seeded-random.ts'
+import { formatJoinToken } from './format-join-token.ts'
 import { naiveScan } from './leak-support.ts'
 import { toHex } from './vectors.ts'
-import { formatJoinToken } from './format-join-token.ts'
 
 const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
 const joinToken = fc.tuple(fc.boolean(), bytes(32), bytes(16)).map(([second, trustDigest, secret]) => ({

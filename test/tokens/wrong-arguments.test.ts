@@ -31,7 +31,11 @@ describe('a value of a wrong type', () => {
   it.each<[string, () => unknown, string]>([
     ['text as an unlock key', () => new UnlockKey(wrong('k'.repeat(32))), 'bytes'],
     ['text as a token secret', () => new TokenSecret(wrong('s'.repeat(16))), 'bytes'],
-    ['text as a digest', () => createJoinToken({ trustDigest: wrong('d'.repeat(32)), random: systemRandom }), 'trustDigest'],
+    [
+      'text as a digest',
+      () => createJoinToken({ trustDigest: wrong('d'.repeat(32)), random: systemRandom }),
+      'trustDigest',
+    ],
     ['a number as a trust bundle', () => verifyTrustBundle(made, wrong(1), systemDigest), 'bundle'],
     ['a list as an id', () => parseId(wrong([id])), 'id'],
     ['an unknown role', () => decide({ role: 'admin' }), 'role'],

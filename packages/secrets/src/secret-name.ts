@@ -4,7 +4,7 @@ import { MAX_SECRET_NAME_LENGTH } from './limits.ts'
 
 declare const secretName: unique symbol
 
-/** A valid name of a secret, by Docker Swarm's rule. Get one from {@link parseSecretName}. */
+/** A valid name of a secret, by Docker Swarm's rule. */
 export type SecretName = string & { readonly [secretName]: true }
 
 const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9._-]*[a-zA-Z0-9])?$/

@@ -15,7 +15,7 @@ export const TOKEN_SECRET_BYTES = 16
  */
 export class TokenSecret extends SecretBytes {
   /**
-   * @param bytes - {@link TOKEN_SECRET_BYTES} bytes from a cryptographic random source; they are copied.
+   * @param bytes - 16 bytes from a cryptographic random source; they are copied.
    * @throws RangeError if there are more or fewer bytes.
    */
   constructor(bytes: Uint8Array) {

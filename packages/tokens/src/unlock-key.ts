@@ -13,7 +13,7 @@ export const UNLOCK_KEY_BYTES = 32
  */
 export class UnlockKey extends SecretBytes {
   /**
-   * @param bytes - {@link UNLOCK_KEY_BYTES} bytes from a cryptographic random source; they are copied.
+   * @param bytes - 32 bytes from a cryptographic random source; they are copied.
    * @throws RangeError if there are more or fewer bytes.
    */
   constructor(bytes: Uint8Array) {
@@ -30,7 +30,7 @@ export class UnlockKey extends SecretBytes {
 }
 
 /**
- * Creates an unlock key from {@link UNLOCK_KEY_BYTES} random bytes. It calls the random source once.
+ * Creates an unlock key from 32 random bytes. It calls the random source once.
  *
  * @example
  * ```ts

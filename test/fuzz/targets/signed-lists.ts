@@ -5,10 +5,10 @@ import { noEvictions } from '../../../packages/identity/src/eviction/eviction-vi
 import { readEntries, readSignedList } from '../../../packages/identity/src/eviction/list-codec.ts'
 import { signEvictionList } from '../../../packages/identity/src/eviction/signed-list.ts'
 import { systemVerifier } from '../../../packages/identity/src/node/keys/signer.ts'
+import { verifyEvictionList } from '../../identity/support/verify-eviction-list.ts'
 import { testNodeId } from '../../support/test-authority.ts'
 import { CLUSTER_ID, certifyManager, fixedSigner, NOW, ROOT } from '../pki.ts'
 import { isSame, type Targets } from '../target.ts'
-import { verifyEvictionList } from '../../identity/support/verify-eviction-list.ts'
 
 export const signedListTargets: Targets = {
   evictions: async () => {

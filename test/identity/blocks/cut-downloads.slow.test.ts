@@ -4,14 +4,13 @@ import { createSecureServer } from 'node:http2'
 import { type TLSSocket } from 'node:tls'
 import { systemClock } from '@leastwise/base/node'
 import { memoryStore, openIdentity } from '@leastwise/identity/node'
-import { createConnectionRegistry, hotTls, serverContextOptions } from '@leastwise/identity/node/parts'
+import { createConnectionRegistry, hotDispatcher, hotTls, serverContextOptions } from '@leastwise/identity/node/parts'
 import * as undici from 'undici'
 import { describe, expect, it, vi } from 'vitest'
 import { endWithCertificate } from '../../../packages/identity/src/node/tls/end-with-certificate.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { download, H2, overHttp2, withoutLength } from './download-support.ts'
 import { closedAtEnd, machineOptions, memoryCa, testMachine } from './support.ts'
-import { hotDispatcher } from '@leastwise/identity/node/parts'
 
 const CUT = 'UND_ERR_SOCKET'
 
@@ -52,7 +51,9 @@ describe.each([
   it.each(['drain', 'certificate'])('at the end of a %s', async (end) => {
     const [node, sockets] = [await (await testCluster()).issue({ role: 'manager' }), [] as TLSSocket[]]
     const hot = hotTls(node, { admit: (socket) => void sockets.push(socket) })
-    const { dispatcher } = hotDispatcher(hot, (connect) => new undici.Agent({ ...H2, connect }), { protocols: ['h2', 'http/1.1'] })
+    const { dispatcher } = hotDispatcher(hot, (connect) => new undici.Agent({ ...H2, connect }), {
+      protocols: ['h2', 'http/1.1'],
+    })
     const { result } = await download(serve(serverContextOptions(node)), dispatcher)
     if (end === 'drain') {
       hot.update(node)
@@ -77,7 +78,7 @@ it('undici does not connect again to a server that a registry refuses in the han
   const authorize = vi.fn().mockImplementationOnce(() => expect.unreachable())
   const registry = createConnectionRegistry({ authorize })
   const hot = hotTls(node, { admit: (socket) => registry.bind(socket, {}) })
-const { dispatcher } = hotDispatcher(hot, (connect) => new undici.Agent({ connect }))
+  const { dispatcher } = hotDispatcher(hot, (connect) => new undici.Agent({ connect }))
   await expect(download(withoutLength(serverContextOptions(node)), dispatcher)).rejects.toThrow()
   expect(authorize).toHaveBeenCalledOnce()
 })

@@ -5,11 +5,11 @@ import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { expect, vi } from 'vitest'
 import { wrapBoundKey } from '../../../packages/raftlog/src/keys/keyring.ts'
 import { startPlugIn, writeFields } from '../../raftlog/support/keepers-plug-in.ts'
+import { encodeFrameHead, wrapKeyring } from '../../raftlog/support/stored-forms.ts'
 import { entry, pure } from '../support/catalogue.ts'
 import { signal } from '../support/cluster.ts'
 import { type Host, SECRET } from '../support/entry.ts'
 import { bytesOf, data, key, newPath, owner, random, suite, wrapper } from '../support/logs.ts'
-import { wrapKeyring } from '../../raftlog/support/stored-forms.ts'
 
 const { subtle } = webcrypto
 const provider = {
@@ -65,11 +65,7 @@ pure(
       id: Buffer.from(raftlog.dekId(canary(dek), suite)).toString('hex'),
       dek,
     })
-    const ring = await wrapKeyring(
-      { current: open(raftlog.createDek(random)), pending: open(key) },
-      wrapper,
-      suite,
-    )
+    const ring = await wrapKeyring({ current: open(raftlog.createDek(random)), pending: open(key) }, wrapper, suite)
     await raftlog.openKeyring(raftlog.decodeKeyring(raftlog.encodeKeyring(ring)), wrapper, suite, owner)
     const same = (bytes: Uint8Array) => bytes as Uint8Array<ArrayBuffer>
     const none = { id: 'none', wrap: same, unwrap: same }
@@ -123,7 +119,7 @@ for (const name of ['nodeCipherSuite', 'webCipherSuite'] as const)
       const { bytes } = raftlog.encodeHeader({ ...header, kind: 1 }, aead, own)
       raftlog.verifyHeader(raftlog.decodeHeader(bytes, 'file', own), 'file', aead)
       const head = { ...at, type: 1, count: 1, bodyBytes: data.length, life: 0 }
-      raftlog.decodeFrameHead(raftlog.encodeFrameHead(head, previous, own), own)
+      raftlog.decodeFrameHead(encodeFrameHead(head, previous, own), own)
       const [context, place] = [
         { key: aead, headerHash: own.sha256(bytes), life: 0 },
         { number: 1, previous },

@@ -79,7 +79,6 @@ describePeer('a token of SoftHSM 2', reason, () => {
     await selfSignedRoot(key, {
       now: Date.now(),
       random: systemRandom,
-      digest: systemDigest,
       verifier: systemVerifier,
       trustDomain: parseTrustDomain('hsm.test'),
     })
@@ -217,7 +216,7 @@ describePeer('a token of SoftHSM 2', reason, () => {
 
   it('gives the same key to the next process', () => {
     const code = `
-      import { openPkcs11 } from '@leastwise/identity/node'
+      import { openPkcs11 } from '@leastwise/identity/node/parts'
       const token = await openPkcs11(JSON.parse(process.argv[1]))
       const signer = await token.openSigner({ label: 'root' })
       const signature = await signer.sign(new TextEncoder().encode('next'))

@@ -11,8 +11,8 @@ import { type TestCluster, type TestNode, testCluster } from '../../support/test
 const SERVER = `
 import { createInterface } from 'node:readline'
 import { createServer } from 'node:tls'
-import { evictionBook, notEvicted, parseCertificate, viewOf } from '@leastwise/identity'
-import { createConnectionRegistry, peerOf, serverContextOptions } from '@leastwise/identity/node'
+import { evictionBook, notEvicted, parseCertificate, viewOf } from '@leastwise/identity/parts'
+import { createConnectionRegistry, peerOf, serverContextOptions } from '@leastwise/identity/node/parts'
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
 const { privateKey, certificateChain, trustBundle, clusterId } = JSON.parse((await lines.next()).value)
 const identity = { privateKey: Buffer.from(privateKey, 'base64'), certificateChain, trustBundle }

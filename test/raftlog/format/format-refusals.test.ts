@@ -9,7 +9,13 @@ import {
   FILE_KIND,
   type FileHeader,
 } from '../../../packages/raftlog/src/format/file-header.ts'
-import { decodeFrameHead, FRAME_TYPE, MAX_BODY_BYTES, nonceKeyOf, openFrame } from '../../../packages/raftlog/src/format/frame.ts'
+import {
+  decodeFrameHead,
+  FRAME_TYPE,
+  MAX_BODY_BYTES,
+  nonceKeyOf,
+  openFrame,
+} from '../../../packages/raftlog/src/format/frame.ts'
 import { decodeHardState, encodeHardState } from '../../../packages/raftlog/src/format/hard-state.ts'
 import { encodeFrameHead } from '../support/stored-forms.ts'
 

@@ -4,7 +4,13 @@ import { clearWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createDek, dekId } from '../../../packages/raftlog/src/format/data-key.ts'
-import { decodeKeyring, encodeKeyring, type Keyring, type OpenKeyring, openKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
+import {
+  decodeKeyring,
+  encodeKeyring,
+  type Keyring,
+  type OpenKeyring,
+  openKeyring,
+} from '../../../packages/raftlog/src/keys/keyring.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { contains } from '../support/log-support.ts'
 import { wrapKeyring } from '../support/stored-forms.ts'

@@ -1,6 +1,11 @@
 import { type AssignedTask, type AssignmentSet, completeSet, Secret } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
-import { checkSet, FRESH_CURSOR, MAX_CURSOR_LENGTH, MAX_TASK_SECRETS } from '../../../packages/secrets/src/assignments/assignment-set.ts'
+import {
+  checkSet,
+  FRESH_CURSOR,
+  MAX_CURSOR_LENGTH,
+  MAX_TASK_SECRETS,
+} from '../../../packages/secrets/src/assignments/assignment-set.ts'
 import { bytesOf } from '../catalogue/catalogue-driver.ts'
 
 const secret = (id: string, value = 'value', name = id) => ({ id, name, value: Secret.copyOf(bytesOf(value)) })
@@ -29,7 +34,6 @@ describe('creating assignment sets', () => {
 })
 
 describe('checking assignment sets', () => {
-
   it('refuses an incremental set that does not apply to the cursor', () => {
     for (const appliesTo of ['2', '4', ''])
       expect(() => checkSet('3', set({ appliesTo, resultsIn: '9' }))).toThrowCode('ASSIGNMENT_GAP')

@@ -24,8 +24,10 @@ export function incrementalSet<Task extends AssignedTask>(
   }
   for (const task of next.tasks)
     if (before.tasks.get(task.id) !== task) changes.push({ action: 'update', item: { kind: 'task', task } })
-  for (const { id } of previous.tasks) if (!after.tasks.has(id)) changes.push({ action: 'remove', item: { kind: 'task', id } })
-  for (const { id } of previous.secrets) if (!after.secrets.has(id)) changes.push({ action: 'remove', item: { kind: 'secret', id } })
+  for (const { id } of previous.tasks)
+    if (!after.tasks.has(id)) changes.push({ action: 'remove', item: { kind: 'task', id } })
+  for (const { id } of previous.secrets)
+    if (!after.secrets.has(id)) changes.push({ action: 'remove', item: { kind: 'secret', id } })
   if (changes.length === 0) return null
   return { type: 'incremental', appliesTo: cursor, resultsIn: String(Number(cursor) + 1), changes }
 }

@@ -14,8 +14,8 @@ import {
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { inspectSecret, secretVersions } from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
-import { bytesOf, createSecret, driveCatalogue, textOf } from './catalogue-driver.ts'
 import { incrementalSet } from '../assignments/incremental-set.ts'
+import { bytesOf, createSecret, driveCatalogue, textOf } from './catalogue-driver.ts'
 
 const SECRETS = ['s0', 's1', 's2', 's3', 's4']
 const TASKS = ['t0', 't1', 't2', 't3', 't4', 't5']

@@ -1,4 +1,12 @@
-import { deliver, type GrantReference, memoryMount, planDelivery, Secret, type SecretReader, withdraw } from '@leastwise/secrets/parts'
+import {
+  deliver,
+  type GrantReference,
+  memoryMount,
+  planDelivery,
+  Secret,
+  type SecretReader,
+  withdraw,
+} from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { MAX_REFERENCES } from '../../../packages/secrets/src/reference.ts'
 import { fullMountContract, secretMountContract } from '../../ports/secret-mount.ts'

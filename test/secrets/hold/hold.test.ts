@@ -9,8 +9,8 @@ import {
 } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { secretReaderContract } from '../../ports/secret-reader.ts'
-import { bytesOf, textOf } from '../catalogue/catalogue-driver.ts'
 import { incrementalSet } from '../assignments/incremental-set.ts'
+import { bytesOf, textOf } from '../catalogue/catalogue-driver.ts'
 
 const { signal } = new AbortController()
 const secret = (id: string, value = `value of ${id}`) => ({ id, name: id, value: Secret.copyOf(bytesOf(value)) })

@@ -15,7 +15,6 @@ export function compiled(): string {
   copy('packages/secrets/dist', out)
   for (const part of ['dist', 'package.json'])
     copy(`packages/base/${part}`, join(out, 'node_modules/@leastwise/base', part))
-  copy('node_modules/lru-cache', join(out, 'node_modules/lru-cache'))
   writeFileSync(join(out, 'package.json'), JSON.stringify({ type: 'module' }))
   chmodSync(out, 0o755)
   return out
@@ -35,7 +34,7 @@ export const canDropUser = (): boolean =>
 export function asOrdinaryUser(script: string): unknown {
   const out = compiled()
   const main = join(out, 'main.js')
-  writeFileSync(main, `import * as core from './index.js'\nimport * as edge from './node/index.js'\n${script}`)
+  writeFileSync(main, `import * as core from './index.js'\nimport * as edge from './node/internal.js'\n${script}`)
   const run = spawnSync(
     'setpriv',
     [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups', process.execPath, main],

@@ -11,8 +11,8 @@ import {
   encodeCatalogueEvent,
 } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
-import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from '../catalogue/catalogue-driver.ts'
 import { incrementalSet } from '../assignments/incremental-set.ts'
+import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from '../catalogue/catalogue-driver.ts'
 
 const catalogue = driveCatalogue()
 catalogue.run(createSecret('s1', 'db', 'first'))

@@ -155,7 +155,7 @@ export interface SharedLog extends Omit<SealedLog, 'append'> {
    * @throws EtcdLogError `APPEND_UNKNOWN` if the store was silent for too long. The entries may have been appended, or
    * may still be. Follow the log, and decide again. With `at`, the entries cannot be appended twice.
    * @throws EtcdLogError `ETCD_FULL`, `LEADERSHIP_LOST`, `ETCD_UNREACHABLE` or `ETCD_REFUSED`.
-   * @throws RaftLogError `ENTRY_TOO_LARGE` if the entries hold more than `MAX_SHARED_APPEND_BYTES` together.
+   * @throws RaftLogError `ENTRY_TOO_LARGE` if the entries hold more than 1 MiB together.
    */
   readonly append: (entries: readonly Uint8Array[], options?: SharedAppendOptions) => Promise<Appended>
   /** The position of the newest entry that this handle has seen. */
@@ -179,7 +179,7 @@ export interface SharedLog extends Omit<SealedLog, 'append'> {
   readonly membership: Membership
 }
 
-/** Options of `createSharedLog` and `openSharedLog`. */
+/** The settings and ports of a shared log. `createEtcdLog` and `openEtcdLog` take them. */
 export interface SharedLogParts {
   readonly etcd: KeyValueStore
   readonly clusterId: string

@@ -67,7 +67,10 @@ export const RENEWAL_METHODS: ReadonlySet<string> = new Set([
 export interface AccessRules {
   /** Authorizes a caller with a certificate. It admits by returning `true` or nothing. */
   readonly authorize: Authorizer
-  /** Authorizes the {@link RENEWAL_METHODS}. Usually `mayRenew` of `@leastwise/identity`. Default: `authorize`. */
+  /**
+   * Authorizes the calls that a node needs for a renewal, which include its session and its heartbeats. Usually
+   * `mayRenew` of `leastwise/identity/parts`. Default: `authorize`.
+   */
   readonly authorizeRenewal?: Authorizer
 }
 

@@ -16,6 +16,7 @@ import { createBackup, type LogFiles, RaftLogError, type SealedLog, unlockKeyWra
 import { describe, expect, it } from 'vitest'
 import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
 import { decodeKeyring, encodeKeyring, openKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { wrapKeyring } from '../../../../test/raftlog/support/stored-forms.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { createManagerKeys } from '../../../packages/manager/src/keys/manager-keys.ts'
@@ -23,7 +24,6 @@ import type { LeaderJobDependencies } from '../../../packages/manager/src/ports/
 import type { ClusterStore } from '../../../packages/manager/src/state/store.ts'
 import { createFileEngine } from '../../../packages/manager/src/stores/disk/file-engine.ts'
 import { createSecretWithId } from '../../cluster/support/cluster-support.ts'
-import { wrapKeyring } from '../../../../test/raftlog/support/stored-forms.ts'
 
 const full = (): never => {
   throw new RaftLogError('DISK_FULL', 'disk is full: a fault of this test')

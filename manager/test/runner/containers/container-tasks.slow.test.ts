@@ -275,10 +275,10 @@ describe('container tasks', requires('tmpfs'), () => {
     expect((await run(imageTask('t', {}, { serviceName, slot: 1 }))).config).not.toHaveProperty('NetworkingConfig')
   })
 
-  it('a single task gets the ports of a service of which the worker has run no copy', async () => {
+  it('a single task gets no ports of its service, even before the first copy', async () => {
     const { run } = await startWorker({ network: 'inner', ports: ['web=80:80'] })
     const { config } = await run(imageTask('t', {}, { serviceName: 'web', slot: 0 }))
-    expect([config['NetworkingConfig'], config['ExposedPorts']]).toEqual([undefined, { '80/tcp': {} }])
+    expect([config['NetworkingConfig'], config['ExposedPorts']]).toEqual([undefined, {}])
   })
 
   it('an image that is signed for another purpose gets neither the host name nor the ports of a service', async () => {

@@ -227,7 +227,7 @@ function evolve(book: EvictionBook, event: EvictionEvent): EvictionBook {
  * The state machine that records which nodes and certificates of a cluster are evicted (revoked). An eviction can only
  * be added or expire, and is never withdrawn. So a peer that knows more evictions than another is never wrong.
  *
- * `decide` throws an {@link IdentityError} `EVICTIONS_FULL` above {@link MAX_EVICTIONS}.
+ * `decide` throws an {@link IdentityError} `EVICTIONS_FULL` above 1,048,576 evictions.
  *
  * Store the events of `membership` and of this book in the same log entry. The membership does not record the
  * intermediate of a demoted manager, so the application must evict that intermediate by its serial number.

@@ -114,9 +114,7 @@ export function recordCertificate(
       'the certificate answers a CSR or a role epoch that is no longer the pending one; drop it and sign the pending CSR',
     )
   }
-  // An application that was written for the first release passes no fingerprint. It may choose its own serial numbers,
-  // so they are not checked.
-  if (fingerprint !== undefined && isSerialOfOtherNode(state, serial, nodeId)) throw serialRepeated()
+  if (isSerialOfOtherNode(state, serial, nodeId)) throw serialRepeated()
   const optionalFields = {
     ...(fingerprint === undefined ? {} : { fingerprint }),
     ...(now === undefined ? {} : { at: now }),

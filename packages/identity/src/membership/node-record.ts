@@ -64,9 +64,8 @@ export interface NodeRecord {
   /** The expiry of the last issued certificate. `null` before the first certificate. */
   readonly notAfter: number | null
   /**
-   * The certificates that were issued since the node's last change of role, the newest last. At most
-   * {@link MAX_LIVE_CERTIFICATES} are kept. A change of role evicts them by serial number, so that peers without the
-   * membership state refuse them.
+   * The certificates that were issued since the node's last change of role, the newest last. At most 16 are kept. A
+   * change of role evicts them by serial number, so that peers without the membership state refuse them.
    */
   readonly certificates: readonly LiveCertificate[]
   /**

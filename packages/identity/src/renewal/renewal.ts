@@ -62,9 +62,9 @@ export interface RenewalOptions<Identity extends Validity> {
    * request.
    */
   readonly wake?: (options: { readonly signal: AbortSignal }) => Promise<void>
-  /** The longest time between two readings of the clock. The default is {@link MAX_SLEEP_MS}. */
+  /** The longest time between two readings of the clock. The default is 1 hour. */
   readonly maxSleepMs?: number
-  /** Waits for {@link MIN_RENEWAL_SPACING_MS} before a requested attempt. The default is `clock`. */
+  /** Waits for the pause of 1 second before a requested attempt. The default is `clock`. */
   readonly spacingClock?: Clock
   /** Called after each sleep. If it returns true, the renewal starts before its scheduled time. */
   readonly isNeeded?: () => boolean
@@ -90,13 +90,13 @@ const RENEWAL_OPTIONS: Rules<RenewalOptions<Validity>> = {
  *
  * These minimum pauses prevent a busy loop:
  *
- * - Two scheduled attempts are at least {@link RENEWAL_BASE_MS} apart. If new certificates are already due, because the
- *   clock of the node or of the issuer is wrong, the pauses grow as after failures.
+ * - Two scheduled attempts are at least 5 seconds apart. If new certificates are already due, because the clock of the
+ *   node or of the issuer is wrong, the pauses grow as after failures.
  * - A retry follows a failure after at least half of that time.
- * - A requested attempt follows the previous attempt after at least {@link MIN_RENEWAL_SPACING_MS}.
+ * - A requested attempt follows the previous attempt after at least 1 second.
  *
- * The clock is read again after each sleep of at most {@link MAX_SLEEP_MS}. Setting the clock back cannot lengthen a
- * pause. If it makes an expired certificate valid again, the pause ends early.
+ * The clock is read again after each sleep of at most 1 hour. Setting the clock back cannot lengthen a pause. If it
+ * makes an expired certificate valid again, the pause ends early.
  *
  * @param current - The identity in use.
  * @returns Each identity that `renew` has returned. If the signal aborts, the iterator rejects with its reason.

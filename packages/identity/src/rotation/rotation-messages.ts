@@ -11,8 +11,7 @@ export interface IssuingLoad {
 }
 
 /**
- * Records which root has issued the certificate that a node presented. {@link observePresented} verifies the chain and
- * returns this record.
+ * Records which root has issued the certificate that a node presented. Verify the chain before you create this record.
  */
 export interface RootObservation {
   readonly nodeId: string
@@ -28,8 +27,7 @@ export type RotationCommand =
   | { readonly type: 'plan-rotation'; readonly policy: RotationPolicy; readonly now: number }
   /**
    * Adds the new root. From then on, all nodes should trust both roots. During a rotation, it replaces the target root.
-   * The current root must have signed `crossSigned`, and the caller must have checked that with
-   * {@link verifyCrossSigned}.
+   * The current root must have signed `crossSigned`, and the caller must have checked that.
    */
   | {
       readonly type: 'start-rotation'
@@ -41,7 +39,7 @@ export type RotationCommand =
   | { readonly type: 'begin-reissue'; readonly now: number }
   /**
    * Selects the next nodes to ask for a renewal. Pass all members each time, either as a list, which is read in full,
-   * or from a {@link RotationRoster}.
+   * or as {@link RotationMembers}.
    */
   | {
       readonly type: 'next-batch'

@@ -41,8 +41,8 @@ export function isSpiffeId(text: string): boolean {
 /**
  * Validates a string, and returns it as a {@link TrustDomain}.
  *
- * @throws {@link IdentityError} `TRUST_DOMAIN_MALFORMED` if it is not 1 to {@link MAX_TRUST_DOMAIN_BYTES} of `a-z`,
- *   `0-9`, `.`, `-` and `_`.
+ * @throws {@link IdentityError} `TRUST_DOMAIN_MALFORMED` if it is not 1 to 255 characters of `a-z`, `0-9`, `.`, `-` and
+ *   `_`.
  * @see SPIFFE-ID section 2.1
  *
  * @example
@@ -69,7 +69,7 @@ export function parseTrustDomain(text: string): TrustDomain {
  * user, port, query, fragment or percent sign is refused, and so are a trailing slash and an empty, `.` or `..`
  * segment. An ID without a path identifies a trust domain, and not a workload.
  *
- * @throws {@link IdentityError} `SPIFFE_ID_MALFORMED` if the ID is invalid, or longer than {@link MAX_SPIFFE_ID_BYTES}.
+ * @throws {@link IdentityError} `SPIFFE_ID_MALFORMED` if the ID is invalid, or longer than 2,048 bytes.
  * @see SPIFFE-ID sections 2.1 to 2.4
  *
  * @example

@@ -45,7 +45,7 @@ import { liveLog } from './live-log.ts'
  */
 export const SEGMENT_BYTES: number = 64 * 1024 * 1024
 
-/** Options of {@link createSealedLog} and {@link openSealedLog}: the log's ids, keys, storage and cryptography. */
+/** The options of a log in files: its ids, keys, storage and cryptography. */
 export interface SealedLogParts {
   /** The id of the cluster: 1 to 64 visible ASCII characters. Files of another cluster are refused. */
   readonly clusterId: string
@@ -61,7 +61,7 @@ export interface SealedLogParts {
   readonly cache: DataKeyCache
   /** Yields to the event loop. The log calls it before each write, so that other ready appends can join the write. */
   readonly turn: () => Promise<void>
-  /** The size in bytes at which the log starts a new segment file. Default: {@link SEGMENT_BYTES}. */
+  /** The size in bytes at which the log starts a new segment file. Default: 64 MiB. */
   readonly segmentBytes?: number
   /** The rollback anchor, which detects an older copy of the log. By default there is no rollback protection. */
   readonly anchoring?: Anchoring

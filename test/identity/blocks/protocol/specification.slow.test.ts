@@ -22,10 +22,10 @@ import { manualClock } from '../../../support/manual-clock.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import vectors from '../../../vectors/identity/block-protocol.json' with { type: 'json' }
 import state from '../../../vectors/identity/block-protocol-state.json' with { type: 'json' }
+import { verifyEvictionList } from '../../support/verify-eviction-list.ts'
 import { closedAtEnd, listen } from '../support.ts'
 import { fields, LINK_PREFIX, LIST_PREFIX, readList } from './specified-formats.ts'
 import { ANONYMOUS, call, openServer, send, V1, watchWarnings } from './support.ts'
-import { verifyEvictionList } from '../../support/verify-eviction-list.ts'
 
 const PAGE = readFileSync(new URL('../../../../docs/contributing/formats/block-protocol.md', import.meta.url), 'utf8')
 const [UTF8_STRING, PRINTABLE_STRING] = [0x0c, 0x13]

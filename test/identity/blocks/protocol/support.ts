@@ -18,13 +18,12 @@ import {
 import { openSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { onTestFinished, vi } from 'vitest'
-import type { FetchedTokenOptions } from '../../../../packages/identity/src/node/blocks/identity/identity-types.ts'
 import { closedAtEnd, listen, newGrant } from '../support.ts'
 
 export const V1 = '/.leastwise/v1/'
 export const ANONYMOUS = { rejectUnauthorized: false, agent: false } as const
 
-export type MachineOptions = Partial<Omit<FetchedTokenOptions, 'directory'>> & { readonly store?: Store }
+export type MachineOptions = Partial<Omit<UrlIdentityOptions, 'directory'>> & { readonly store?: Store }
 type ServerOptions = Pick<UrlIdentityOptions, 'clock' | 'onEvent'> &
   Pick<CaOptions, 'hosts'> & {
     readonly store?: Store

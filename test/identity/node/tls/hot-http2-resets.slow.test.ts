@@ -14,7 +14,7 @@ const ROUNDS = 30
 const CLIENT = `
   import { EmptySchema } from '@bufbuild/protobuf/wkt'
   import { createGrpcTransport } from '@connectrpc/connect-node'
-  import { hotHttp2, hotTls } from '@leastwise/identity/node'
+  import { hotHttp2, hotTls } from '@leastwise/identity/node/parts'
   const { authority, identity, rounds } = JSON.parse(process.env.LEASTWISE_TOLD)
   const hot = hotTls({ ...identity, privateKey: Uint8Array.from(identity.privateKey) })
   const parent = { typeName: 'test.Streams' }

@@ -155,7 +155,10 @@ const CALLS: Readonly<Record<string, readonly [(options: never) => unknown, obje
   'hot.dial': [hot.dial, { host: '127.0.0.1', port: 1 }],
   'hot.drain': [hot.drain, { clock: node.systemClock, deadlineMs: 0, signal }],
   hotAgent: [(given) => node.hotAgent(hot, given), { maxSockets: 1 }],
-  'hotDispatcher: connect': [(settings) => node.hotDispatcher(hot, pass as never, { connect: settings }), { timeout: 1 }],
+  'hotDispatcher: connect': [
+    (settings) => node.hotDispatcher(hot, pass as never, { connect: settings }),
+    { timeout: 1 },
+  ],
   hotDispatcher: [(given) => node.hotDispatcher(hot, pass as never, given), {}],
   hotGrpcChannel: [(given) => node.hotGrpcChannel(hot, grpc, given), { target: '127.0.0.1:1' }],
   hotHttp2: [(given) => node.hotHttp2(hot, 'https://127.0.0.1:1', given), {}],

@@ -1,4 +1,10 @@
-import { AppState, decodePlainDataListItems, openLogStore, parseVersionedDeciders, StateHistory } from '@leastwise/raftlog/node/internal'
+import {
+  AppState,
+  decodePlainDataListItems,
+  openLogStore,
+  parseVersionedDeciders,
+  StateHistory,
+} from '@leastwise/raftlog/node/internal'
 import { memoryLog, RaftLogError } from '@leastwise/raftlog/parts'
 import { describe, expect, it, vi } from 'vitest'
 import {

@@ -15,7 +15,9 @@ const parts = (options: EtcdLogOptions): SharedLogParts => ({
 /**
  * Creates a shared log. `member` becomes its first member.
  *
- * @throws the same errors as {@link createSharedLog}.
+ * @throws RaftLogError `LOG_EXISTS` if the store already has this log.
+ * @throws {@link EtcdLogError} `ETCD_UNREACHABLE`, `ETCD_REFUSED` or `ETCD_FULL`; `APPEND_UNKNOWN` if the log may have
+ *   been created.
  */
 export async function createEtcdLog(
   options: EtcdLogOptions,
@@ -27,7 +29,11 @@ export async function createEtcdLog(
 /**
  * Opens an existing shared log as one of its members.
  *
- * @throws the same errors as {@link openSharedLog}.
+ * @throws RaftLogError `LOG_MISSING` if the store has no such log.
+ * @throws {@link EtcdLogError} `MEMBER_UNKNOWN` or `MEMBER_KEY_WRONG` if `member` has no access.
+ * @throws {@link EtcdLogError} `ROSTER_NOT_AUTHENTIC` if the data key is not a successor of the key in `pin`.
+ * @throws {@link EtcdLogError} `LOG_ROLLED_BACK` if the log is older than `pin` or `remembered`.
+ * @throws {@link EtcdLogError} `LOG_UNCONFIRMED` if `remembered` is given, and the data key is newer than `pin`.
  */
 export async function openEtcdLog(options: EtcdLogOptions, call: { readonly signal: AbortSignal }): Promise<SharedLog> {
   return await openSharedLog(parts(options), call)

@@ -27,8 +27,8 @@ export interface LogBroker {
   /**
    * Yields the output of one task, as far as the task's node still stores that output. With `follow`, new output is
    * yielded too. The node is asked for more only after the caller has consumed the previous output. If the node
-   * reconnects within {@link LOG_NODE_WAIT_MS}, reading continues where it stopped. Stock Docker engines never end a
-   * stream with `follow`, so abort the read when the task has ended.
+   * reconnects within 5 seconds, reading continues where it stopped. Stock Docker engines never end a stream with
+   * `follow`, so abort the read when the task has ended.
    *
    * @throws {@link SwarmError} `OUTPUT_FORGOTTEN` if the node no longer knows the task. `OUTPUT_UNREACHABLE` if the
    * node does not answer, or has too many readers.

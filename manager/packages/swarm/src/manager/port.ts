@@ -22,7 +22,7 @@ export interface EnrollRequest {
    * The certificate request in PEM, exactly as received. Return these bytes unchanged in {@link CertificateStatus.csr}.
    */
   readonly csr: Uint8Array
-  /** The join token, which is not verified yet. It has at most {@link MAX_TOKEN_CHARS} characters. */
+  /** The join token, which is not verified yet. It has at most 256 characters. */
   readonly token: string
   /**
    * The role that the caller asked for. The token decides the role. A request for a higher role than the token grants
@@ -65,7 +65,7 @@ export interface RecoverRequest {
 
 /**
  * The interface that a host application implements to recover the identities of nodes whose certificates have expired.
- * Implement it with `createRecoveryChallenges`, `proveRecovery` and `planRecovery` of `@leastwise/identity`.
+ * Implement it with `createRecoveryChallenges`, `proveRecovery` and `planRecovery` of `leastwise/identity/parts`.
  */
 export interface RecoveryPort {
   /**
@@ -80,8 +80,8 @@ export interface RecoveryPort {
 }
 
 /**
- * The interface that a host application implements to send eviction lists to its nodes. `createEvictionPublisher` of
- * `@leastwise/identity` implements it.
+ * The interface that a host application implements to send eviction lists to its nodes. `signEvictionList` of
+ * `leastwise/identity/parts` creates such a list.
  */
 export interface EvictionsPort {
   /**
@@ -152,9 +152,8 @@ export type NodePresence = 'disconnected' | 'down' | 'ready'
  * gRPC routes.
  *
  * Values are plain domain data. A method refuses by throwing an error with a string `code`: the codes of
- * `@leastwise/tokens`,
- * `@leastwise/identity`, `@leastwise/secrets` and {@link SwarmErrorCode} are mapped by one table
- * ({@link wireStatusOf}); anything else becomes an internal error without details.
+ * `@leastwise/tokens`, `@leastwise/identity`, `@leastwise/secrets` and {@link SwarmErrorCode} are mapped by one table;
+ * anything else becomes an internal error without details.
  */
 export interface SwarmManager {
   /**

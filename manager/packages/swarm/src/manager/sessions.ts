@@ -41,7 +41,7 @@ export interface Session {
   /**
    * Whether a second process uses the node's identity. The result is `certain` after two processes have connected
    * alternately. The result is `possible` if this session replaced an active session that the connecting process did
-   * not know. That result lasts for {@link RIVAL_WAIT_MS}.
+   * not know. That result lasts for 5 seconds.
    */
   readonly rival?: (now: number) => 'certain' | 'possible' | null
 }
@@ -87,9 +87,9 @@ export interface SessionRegistry {
 /** Settings of {@link createSessionRegistry}; durations in milliseconds. */
 export interface SessionRegistryOptions {
   readonly random: RandomSource
-  /** The time between two heartbeats. The default is {@link HEARTBEAT_PERIOD_MS}. */
+  /** The time between two heartbeats. The default is 5 seconds. */
   readonly periodMs?: number
-  /** The maximum random deviation of a heartbeat period. The default is {@link HEARTBEAT_SPREAD_MS}. */
+  /** The maximum random deviation of a heartbeat period. The default is 500 ms. */
   readonly spreadMs?: number
 }
 

@@ -23,16 +23,13 @@ export interface IntermediateGrant {
    */
   readonly manager: Certificate
   /**
-   * The zones for whose nodes the intermediate may issue certificates, 1 to {@link MAX_INTERMEDIATE_ZONES}. By default
-   * it may issue for all nodes of the cluster.
+   * The zones for whose nodes the intermediate may issue certificates, 1 to 16. By default it may issue for all nodes
+   * of the cluster.
    */
   readonly zones?: readonly Zone[]
   /** The trust domain in which the intermediate may issue SPIFFE IDs. By default it may issue none. */
   readonly trustDomain?: TrustDomain
-  /**
-   * The lifetime from now in milliseconds, from 1 hour to {@link MAX_INTERMEDIATE_LIFETIME_MS}. The default is
-   * {@link DEFAULT_INTERMEDIATE_LIFETIME_MS}.
-   */
+  /** The lifetime from now in milliseconds, from 1 hour to 30 days. The default is 7 days. */
   readonly lifetimeMs?: number
   readonly [allowManagerIssuing]?: true
 }

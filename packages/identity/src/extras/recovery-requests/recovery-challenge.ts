@@ -19,7 +19,7 @@ export interface RecoveryChallenges {
   /** Returns a new challenge for the time `now`. */
   readonly create: (now: number) => Uint8Array<ArrayBuffer>
   /**
-   * Checks that this object has created the challenge within the last {@link RECOVERY_CHALLENGE_TTL_MS}.
+   * Checks that this object has created the challenge within the last minute.
    *
    * @throws {@link IdentityError} `RECOVERY_CHALLENGE_EXPIRED` for any other challenge.
    */

@@ -24,9 +24,9 @@ export const DEFAULT_BATCH_SPACING_MS = 1000
 export interface DueOptions {
   readonly clock: Clock
   readonly signal: AbortSignal
-  /** The maximum number of identities in a batch. The default is {@link DEFAULT_BATCH_SIZE}. */
+  /** The maximum number of identities in a batch. The default is 100. */
   readonly batchSize?: number
-  /** The minimum time between two batches in milliseconds. The default is {@link DEFAULT_BATCH_SPACING_MS}. */
+  /** The minimum time between two batches in milliseconds. The default is 1 second. */
   readonly spacingMs?: number
 }
 
@@ -42,8 +42,8 @@ const DUE_OPTIONS: Rules<DueOptions> = {
  * `batchSize` ids per `spacingMs`, even if a clock change or a suspension makes many due at once.
  *
  * Each entry is yielded once, and is removed from the schedule. Add it again after the renewal, or with a later time
- * after a failure. The function uses one timer at a time, of at most {@link MAX_SCHEDULE_SLEEP_MS}. Only one call at a
- * time may iterate over a schedule.
+ * after a failure. The function uses one timer at a time, of at most 1 minute. Only one call at a time may iterate over
+ * a schedule.
  *
  * @returns Batches that are never empty. If the signal aborts, the iterator rejects with its reason.
  * @throws RangeError unless `batchSize` is an integer of 1 or more and `spacingMs` is 1 or more.

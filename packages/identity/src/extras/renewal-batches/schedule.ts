@@ -24,7 +24,7 @@ export interface Schedule {
    * Schedules `id`, or reschedules it if it is already scheduled.
    *
    * @param at - The due time in epoch milliseconds, such as now plus {@link renewalDelay}. It may be in the past.
-   * @throws RangeError unless `id` is a whole number under {@link MAX_SCHEDULED} and `at` is finite.
+   * @throws RangeError unless `id` is a whole number under 16,777,216 and `at` is finite.
    */
   readonly add: (id: number, at: number) => void
   /** Removes `id`. Returns false if it was not scheduled. */
@@ -54,7 +54,7 @@ export interface ScheduleOptions {
 /**
  * Creates an empty {@link Schedule}.
  *
- * @throws RangeError unless `capacity` is a whole number up to {@link MAX_SCHEDULED}.
+ * @throws RangeError unless `capacity` is a whole number up to 16,777,216.
  */
 export function createSchedule(options: ScheduleOptions = {}): Schedule {
   const { capacity = 0 } = readPureOptions('createSchedule', options, { capacity: optional(ANY_NUMBER) })

@@ -19,10 +19,7 @@ export interface SpiffeBundle {
    * if it gives none.
    */
   readonly refreshHintMs: number | null
-  /**
-   * The root certificates, at most {@link MAX_SPIFFE_BUNDLE_ROOTS}. If the list is empty, no certificate of the trust
-   * domain is trusted.
-   */
+  /** The root certificates, at most 128. If the list is empty, no certificate of the trust domain is trusted. */
   readonly roots: readonly Certificate[]
 }
 
@@ -124,7 +121,7 @@ function readCertificate(der: Uint8Array): Certificate | null {
  * the trust domain.
  *
  * @throws {@link IdentityError} `SPIFFE_BUNDLE_MALFORMED` if it is not a valid bundle, `SPIFFE_BUNDLE_TOO_LARGE` above
- *   {@link MAX_SPIFFE_BUNDLE_BYTES}, 512 keys or {@link MAX_SPIFFE_BUNDLE_ROOTS} roots.
+ *   512 KiB, 512 keys or 128 roots.
  * @see SPIFFE Trust Domain and Bundle section 4, X509-SVID section 6
  */
 export function parseSpiffeBundle(document: string | Uint8Array): SpiffeBundle {

@@ -14,7 +14,7 @@ export const MIN_HMAC_KEY_BYTES = 16
  *
  * @param key - The raw bytes of the key. The configuration of cfssl has them in hex. They are copied, and cannot be
  *   read back.
- * @throws RangeError if the key has fewer than {@link MIN_HMAC_KEY_BYTES} bytes.
+ * @throws RangeError if the key has fewer than 16 bytes.
  */
 export function hmacAuthenticator(key: Uint8Array): RequestAuthenticator {
   if (key.length < MIN_HMAC_KEY_BYTES)

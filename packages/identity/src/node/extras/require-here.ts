@@ -2,7 +2,15 @@
 
 import { createRequire } from 'node:module'
 import { runInNewContext } from 'node:vm'
-import { FILE_OF_CALLER } from '../../helpers/file-of-caller.ts'
+
+/**
+ * The source of a function that returns its caller's file name. It runs in a separate V8 context, so it neither uses
+ * nor changes the application's settings for stack traces.
+ */
+const FILE_OF_CALLER = `() => {
+  Error.prepareStackTrace = (_error, calls) => calls[1].getFileName()
+  return new Error().stack
+}`
 
 /**
  * Returns a `require` that resolves from this package. It does without `import.meta`, which is a syntax error once Jest

@@ -75,7 +75,7 @@ const COUNT_BYTES = 8
  * If the file was rolled back, delete it: the anchor is then empty. The counters of a TPM are slow and wear out, so use
  * the `lazy` pace with them.
  *
- * @throws RangeError if the key does not have {@link COUNTER_KEY_BYTES} bytes.
+ * @throws RangeError if the key does not have 32 bytes.
  */
 export function counterAnchor(parts: CounterAnchorParts): RollbackAnchor {
   const { counter, file, key, suite } = readOptions('counterAnchor', parts, PARTS)

@@ -56,7 +56,7 @@ const keyOf = ({ clusterId, logId }: { readonly clusterId: string; readonly logI
 /**
  * Creates the server side of {@link remoteAnchor}, which stores the heads of other machines' logs in memory.
  *
- * @throws RangeError if more than {@link MAX_KEPT_HEADS} heads are given, or two for one log.
+ * @throws RangeError if more than 1,024 heads are given, or two for one log.
  */
 export function headStore(parts: HeadStoreParts = {}): HeadStore {
   const { heads = [], keep } = readOptions('headStore', parts, PARTS)

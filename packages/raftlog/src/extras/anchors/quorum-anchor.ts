@@ -52,7 +52,7 @@ const hasCode = (error: unknown, code: string): boolean => error instanceof Raft
  * update. So a rollback is detected even if up to `2k - n - 1` anchors have lost the head or lie about it. A lying
  * anchor can cause the refusal of a good log, but never the acceptance of an old one.
  *
- * @param anchors - 1 to {@link MAX_ANCHORS} anchors. Place them so that access to one gives no access to another.
+ * @param anchors - 1 to 15 anchors. Place them so that access to one gives no access to another.
  * @throws RangeError if the number of anchors is out of range, or if `quorum` is no majority or exceeds that number.
  */
 export function quorumAnchor(anchors: readonly RollbackAnchor[], options: QuorumAnchorOptions = {}): RollbackAnchor {

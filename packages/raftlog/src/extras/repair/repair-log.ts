@@ -60,7 +60,7 @@ export interface RepairReport {
   readonly possiblyReplacedFrom: bigint | null
   /** The damaged locations. Their data was dropped, unless it could be repaired. */
   readonly dropped: readonly Finding[]
-  /** The number of further damaged locations. `dropped` lists at most {@link MAX_FINDINGS}. */
+  /** The number of further damaged locations. `dropped` lists at most 1,000. */
   readonly unlisted: number
 }
 

@@ -52,7 +52,7 @@ export interface Verification {
   readonly snapshotAt: Position | null
   readonly state: HardState | null
   readonly findings: readonly Finding[]
-  /** The number of further findings. `findings` lists at most {@link MAX_FINDINGS}. */
+  /** The number of further findings. `findings` lists at most 1,000. */
   readonly unlisted: number
 }
 
@@ -81,8 +81,7 @@ export const VERIFY_PARTS: Rules<VerifyParts> = {
 
 /**
  * Verifies a whole log without changing it. It checks every byte of every file, and then runs the same checks as
- * opening and reading the log. It holds only one frame, the list of file names, and up to {@link MAX_FINDINGS} findings
- * in memory.
+ * opening and reading the log. It holds only one frame, the list of file names, and up to 1,000 findings in memory.
  *
  * The verdicts:
  *

@@ -28,6 +28,5 @@ export interface Placeholder {
 
 /**
  * A parsed template of a configuration file: pieces of text, and placeholders for the values of secrets.
- * {@link parseTemplate} creates it.
  */
 export type Template = readonly (string | Placeholder)[]

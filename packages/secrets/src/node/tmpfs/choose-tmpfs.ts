@@ -36,12 +36,12 @@ export function tmpfsCandidates(options: ChooseTmpfsOptions, uid: number): reado
 }
 
 /**
- * Opens a directory in memory for the secret files of a worker. It takes the first path of {@link tmpfsCandidates} that
- * is on tmpfs or ramfs, and that no other user can replace.
+ * Opens a directory in memory for the secret files of a worker. It tries only `directory` if that is given. Otherwise
+ * it tries a path in `/dev/shm`, and then one in `/run/user/UID`. It takes the first path that is on tmpfs or ramfs,
+ * and that no other user can replace.
  *
  * @throws {@link SecretsError} if no path is usable. It has the code of the last failure, which is `MOUNT_FAILED`
  *   on a machine without `/run/user/UID`. If several paths were tried, `cause` has all errors.
- * @see {@link openTmpfsMount}
  *
  * @example
  * ```ts

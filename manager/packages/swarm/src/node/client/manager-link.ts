@@ -115,11 +115,7 @@ export interface ManagerLink extends Disposable {
   readonly logBroker: Client<typeof LogBroker>
   readonly logs: Client<typeof Logs>
   readonly metadata: Client<typeof Metadata>
-  /**
-   * The client for secret reports. Its method `ask` is optional, because a `ManagerLink` that was written for release
-   * 0.2 does not have that method.
-   */
-  readonly secretReports: Pick<Client<typeof SecretReports>, 'report'> & Partial<Client<typeof SecretReports>>
+  readonly secretReports: Client<typeof SecretReports>
 }
 
 /** A check that is present and `undefined` is passed on, so that the TLS options refuse it. */

@@ -14,7 +14,7 @@ import type { X509Input } from '../given-files.ts'
 import type { IdentityRequestOptions } from '../request-types.ts'
 import type { IdentityClients, ZoneClients } from './identity-clients.ts'
 
-/** A `RequestCertificate` that may also use the clients for gRPC and `fetch`. They are closed when it has ended. */
+/** Requests a certificate. It may use the clients for gRPC and `fetch`, which are closed when it has ended. */
 type RequestWithClients = (csr: string, options: IdentityRequestOptions & IdentityClients) => Promise<X509Input>
 
 interface SharedIdentityOptions extends BlockOptions {
@@ -54,13 +54,24 @@ export interface JoiningIdentityOptions extends SharedIdentityOptions {
 }
 
 /** Options of {@link openIdentity} for a node whose server uses {@link OpenIdentity.serveHttps}. */
-export interface UrlIdentityOptions extends Omit<JoiningIdentityOptions, 'join' | 'renew' | 'trustBundle'> {
+export interface UrlIdentityOptions extends Omit<JoiningIdentityOptions, 'join' | 'renew' | 'token' | 'trustBundle'> {
   /**
    * The `https:` origin of the server. The identity joins and renews there, and fetches the evictions. If you pass
    * several URLs, the identity fails over to the next one when a server is down. `HTTPS_PROXY` is ignored: use
    * `connect` for a proxy.
    */
   readonly url: string | URL | readonly (string | URL)[]
+  /**
+   * The join token, or a function that returns it. A node needs it only to join: at its first start, or after its
+   * certificate has expired and cannot be renewed. The function is called for each attempt to join, and not while the
+   * node can keep its stored identity.
+   */
+  readonly token?: FetchToken | JoiningIdentityOptions['token']
+  /**
+   * A root in PEM, which is allowed only if `token` is a function. With that root, the function may return any
+   * credential for your `redeem`, such as a JWT.
+   */
+  readonly trustBundle?: string | Uint8Array | undefined
   /** Aborts `openIdentity` while it waits for a server that is down. It has no effect on an open identity. */
   readonly signal?: AbortSignal | undefined
 }
@@ -69,20 +80,6 @@ export interface UrlIdentityOptions extends Omit<JoiningIdentityOptions, 'join' 
 export type FetchToken = (options: {
   readonly signal: AbortSignal
 }) => string | Uint8Array | Promise<string | Uint8Array>
-
-/** Options of {@link openIdentity} for a node that fetches its token when it needs one. */
-export interface FetchedTokenOptions extends Omit<UrlIdentityOptions, 'token'> {
-  /**
-   * With `url`, you can give a function that returns the join token. It is called for each attempt to join, and not
-   * while the node can keep its stored identity.
-   */
-  readonly token: FetchToken | UrlIdentityOptions['token']
-  /**
-   * If `token` is a function, only a root in PEM is allowed. With that root, the function may return any credential for
-   * your `redeem`, such as a JWT.
-   */
-  readonly trustBundle?: string | Uint8Array | undefined
-}
 
 /** Options of {@link openIdentity} for the process that has the CA open. */
 export interface CaIdentityOptions extends SharedIdentityOptions {

@@ -7,7 +7,7 @@
 
 import { type Clock, findCredential, joinSignals } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
-import type { FetchedTokenOptions, FetchToken } from '../identity/identity-types.ts'
+import type { FetchToken, UrlIdentityOptions } from '../identity/identity-types.ts'
 import type { Joining } from '../identity/join.ts'
 import { agentThrough } from '../identity/own-connection.ts'
 import { obtainTrustBundle } from '../identity/trust-bundle-source.ts'
@@ -109,7 +109,7 @@ export function routeWithFixedToken(client: UrlClient, token: Joining['token']):
 export const routeWithFetchedToken = (
   client: UrlClient,
   getToken: FetchToken,
-  trustBundle: FetchedTokenOptions['trustBundle'],
+  trustBundle: UrlIdentityOptions['trustBundle'],
 ): JoinRoute => ({
   ...renewalsAt(client),
   given: { trustBundle },

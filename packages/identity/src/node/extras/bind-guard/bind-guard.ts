@@ -15,7 +15,7 @@ export const dangerouslyExposeManagerToTheInternet: unique symbol = Symbol.for(
   'leastwise.dangerouslyExposeManagerToTheInternet',
 )
 
-/** The host and the port on which {@link guardedListen} listens. */
+/** The host and the port on which a server listens. */
 export interface ListenAddress {
   /**
    * An IP address, or a host name that resolves to one. It is required, because a missing host would mean all

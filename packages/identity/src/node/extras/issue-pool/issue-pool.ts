@@ -23,12 +23,12 @@ import { CHUNKS_IN_HAND, type IssueThread, startIssueThread } from './issue-thre
 /** Options of {@link createIssuePool}. */
 export interface IssuePoolOptions {
   /**
-   * The number of worker threads, from 0 to {@link MAX_ISSUE_WORKERS}. With 0, or if the CA's key is not in this
-   * process, the calling thread issues the certificates.
+   * The number of worker threads, from 0 to 64. With 0, or if the CA's key is not in this process, the calling thread
+   * issues the certificates.
    */
   readonly workers: number
   readonly random: RandomSource
-  /** The maximum number of requests that are waiting or in progress. The default is {@link DEFAULT_MAX_QUEUED}. */
+  /** The maximum number of requests that are waiting or in progress. The default is 16,384. */
   readonly maxQueued?: number
 }
 

@@ -59,11 +59,11 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
 async function callIfImplemented<Answer>(
   session: AbortSignal,
   { signal }: { readonly signal: AbortSignal },
-  call: Parameters<typeof runUnaryCall<Answer | undefined>>[1],
+  call: Parameters<typeof runUnaryCall<Answer>>[1],
 ): Promise<Answer | null> {
   using both = joinSignals(session, signal)
   try {
-    return (await runUnaryCall(both.signal, call)) ?? null
+    return await runUnaryCall(both.signal, call)
   } catch (error) {
     if (isUnimplementedError(error)) return null
     throw error
@@ -75,14 +75,14 @@ const createSecretRequester =
   ({ calls, sessionId, signal }: SendSecretReportsOptions): AskForSecrets =>
   async ({ readerId, names }, options) =>
     await callIfImplemented(signal, options, async (within) => {
-      const answer = await calls().secretReports.ask?.({ sessionId, readerId, names: [...names] }, within)
-      return answer?.refusals
+      const answer = await calls().secretReports.ask({ sessionId, readerId, names: [...names] }, within)
+      return answer.refusals
     })
 
 const createGrantLister =
   ({ calls, sessionId, signal }: SendSecretReportsOptions): ListGrantedSecrets =>
   async (prefix, options) =>
     await callIfImplemented(signal, options, async (within) => {
-      const answer = await calls().secretReports.listGranted?.({ sessionId, prefix }, within)
-      return answer?.names
+      const answer = await calls().secretReports.listGranted({ sessionId, prefix }, within)
+      return answer.names
     })
