@@ -2,30 +2,28 @@ import { hideCredentials, recognizeCopiesOf } from '@leastwise/base'
 
 /** All error codes of this package. `docs/reference/errors.md` explains each one. */
 export const RAFT_LOG_ERROR_CODES = [
-  // The log or its keys were not found. Cause: The directory is wrong, or its files were removed, perhaps while the log
-  // was open. Remedy: Give the right directory, or create the log first. Or restore the whole directory.
-  // A new envelope needs `create: true`.
+  // The directory is wrong, or the log or its keys were removed, perhaps while it was open. Remedy: Give the right
+  // directory, or create the log first. Or restore the whole directory. A new envelope needs `create: true`.
   'LOG_MISSING',
   // The directory already holds a log. Remedy: Open the log, or choose another directory.
   'LOG_EXISTS',
-  // Another process has the log open. Cause: Two processes use one directory, perhaps in two containers. Remedy: Stop
-  // the other one. If the message names a container that has ended, remove the file `LOCK`. A journal can wait with
-  // `waitForDirectoryMs`. An envelope changes its keys in turn: await each change, and repeat a failed `rotate(key)`.
-  // If another envelope has changed them, open it again.
+  // Another process has the log open, perhaps in another container. Remedy: Stop the other one. If the message names a
+  // container that has ended, remove the file `LOCK`. A journal can wait with `waitForDirectoryMs`. An envelope changes
+  // its keys in turn: await each change, and repeat a failed `rotate(key)`. If another envelope has changed them, open
+  // it again.
   'LOG_BUSY',
   // The log has stopped, because a write failed. Remedy: Check the disk, then open the log again.
   'LOG_FAILED',
   // The log is closed. Remedy: Open the log again.
   'LOG_CLOSED',
-  // A file belongs to another cluster or log. Cause: Files of two directories were mixed. Or a journal was opened in
-  // the directory of a Raft storage. Remedy: Give the directory of this log.
+  // Files of two logs or clusters were mixed. Or a journal was opened in the directory of a Raft storage. Remedy: Give
+  // the directory of this log.
   'LOG_FOREIGN',
-  // Entries of the log are missing. Cause: They were replaced by a snapshot, or a file is gone. Remedy: Load the
-  // snapshot. If a file is gone, restore a backup.
+  // A snapshot has replaced these entries, or a file of the log is gone. Remedy: Load the snapshot. If a file is gone,
+  // restore a backup.
   'LOG_GAP',
-  // A file of the log has an invalid format. Cause: The file is damaged, or another program wrote it. Remedy: Restore a
-  // backup.
-  // Give an envelope only the results of its `encrypt`, as bytes.
+  // A file of the log is damaged, or another program wrote it. Remedy: Restore a backup. Give an envelope only the
+  // results of its `encrypt`, as bytes.
   'RECORD_MALFORMED',
   // A part of the log fails authentication: it was changed, moved, repeated, or copied from another log. Remedy:
   // Restore a backup, and find out who can write to this disk.
@@ -37,15 +35,13 @@ export const RAFT_LOG_ERROR_CODES = [
   'RECORD_TRUNCATED',
   // A later release wrote the log. Remedy: Use the later release.
   'RECORD_UNSUPPORTED_VERSION',
-  // The key file does not have the data key of the log. Cause: The key file was replaced by an older copy. Remedy:
-  // Restore the key file that belongs to the log. For a journal, remove the directory and restore the backup again.
-  // If `prune` of an envelope has missed the record, read it with a backup of the keys. If another envelope has rotated
-  // the keys, open this one again.
+  // The key file lacks the log's data key, because it is an older copy. Remedy: Restore the key file that belongs to
+  // the log. For a journal, remove the directory and restore the backup again. If `prune` of an envelope has missed the
+  // record, read it with a backup of the keys. If another envelope has rotated the keys, open this one again.
   'RECORD_UNKNOWN_KEY',
   // The keys of the log are locked, and no unlock key was given. Remedy: Give the unlock key.
   'KEYS_LOCKED',
-  // The unlock key does not open the keys of the log. Cause: It is an older unlock key, or that of another log. Remedy:
-  // Use the unlock key that was set last.
+  // The unlock key is an older one, or that of another log. Remedy: Use the unlock key that was set last.
   'KEYS_WRONG',
   // The keys of the log are damaged. Remedy: Restore them from a backup.
   'KEYS_MALFORMED',
@@ -53,29 +49,28 @@ export const RAFT_LOG_ERROR_CODES = [
   'ENTRY_TOO_LARGE',
   // No space is left on the disk. Remedy: Free some space. A journal then goes on by itself. Open any other log again.
   'DISK_FULL',
-  // Other users can write to the directory, or read the key file. Cause: Wrong owner or permissions, or a symbolic
-  // link. Remedy: Use mode 0700 for the directory, and 0600 for the key file. After a copy without modes, run `chmod -R
-  // go= DIRECTORY`.
+  // Other users can write to the directory or read the key file, because of an owner, permissions or a symbolic link.
+  // Remedy: Use mode 0700 for the directory, and 0600 for the key file. After a copy without modes, run
+  // `chmod -R go= DIRECTORY`.
   'DIRECTORY_UNSAFE',
-  // The directory is missing, or this process has no access to it. Cause: Missing permissions, a read-only file system,
-  // or a missing parent directory. Remedy: Give the process access, or create the parent directory.
+  // The directory or its parent is missing, permissions are missing, or the file system is read-only. Remedy: Give the
+  // process access, or create the parent directory.
   'DIRECTORY_UNWRITABLE',
-  // The service that holds the unlock key does not answer. Cause: The KMS plug-in does not run, or there is too little
-  // memory to derive a key from the passphrase. Remedy: Start the plug-in, free some memory, or unlock in another way.
+  // The KMS plug-in does not answer, or there is too little memory to derive a key from the passphrase. Remedy: Start
+  // the plug-in, free some memory, or unlock in another way.
   'KEEPER_UNREACHABLE',
-  // The service that holds the unlock key refused the request, or reports that it is not healthy. Cause: Missing
-  // permissions, or a fault of the service. Remedy: Read the log of the service.
+  // The service that holds the unlock key is not healthy, or permissions are missing. Remedy: Read the log of the
+  // service.
   'KEEPER_REFUSED',
-  // The service does not speak the KMS v2 API, or cannot decrypt what it encrypted. Cause: The socket is wrong, or the
-  // plug-in has version 1. Remedy: Give the socket of a plug-in of version 2.
+  // The service does not speak the KMS v2 API, or cannot decrypt what it encrypted. Remedy: Give the socket of a
+  // plug-in of version 2.
   'KEEPER_ANSWER_INVALID',
   // The wrapped keys do not fit into the 4096 bytes of a key ring. Remedy: Use fewer key wrappers or annotations.
   'KEEPER_WRAPPING_TOO_LARGE',
   // A log cannot be locked with an age recipient, because recipients are public. Remedy: Lock it with an unlock key, a
   // passphrase or a service. Recipients are for backups.
   'KEEPER_PUBLIC',
-  // The text is not a share of an unlock key. Cause: A part is missing, or there is white space around it. Remedy: Copy
-  // the whole share.
+  // The text is not a whole share of an unlock key, or has white space around it. Remedy: Copy the whole share.
   'SHARE_MALFORMED',
   // A later release made the share. Remedy: Use the later release.
   'SHARE_UNSUPPORTED_VERSION',
@@ -96,17 +91,16 @@ export const RAFT_LOG_ERROR_CODES = [
   // the old one, set the symbol `acceptRolledBackLog` in `anchoring` to the epoch in the message. The ready-made
   // manager has `--accept-rolled-back-log`.
   'ROLLED_BACK',
-  // The rollback anchor has no record of this log. Cause: The anchor is new, or was erased. Remedy: Give the anchor of
-  // this log. To trust the disk instead, set the symbol `acceptRolledBackLog` in `anchoring` to 1. The ready-made
-  // manager has `--accept-rolled-back-log 1`.
+  // The rollback anchor is new or was erased, so it has no record of this log. Remedy: Give the anchor of this log. To
+  // trust the disk instead, set the symbol `acceptRolledBackLog` in `anchoring` to 1. The ready-made manager has
+  // `--accept-rolled-back-log 1`.
   'ANCHOR_EMPTY',
-  // Another process has updated the rollback anchor. Cause: Two processes use two copies of one log. Remedy: Stop one
-  // of them.
+  // Another process has updated the rollback anchor with another copy of the log. Remedy: Stop one of the processes.
   'ANCHOR_CONFLICT',
   // The rollback anchor, or a quorum of the anchors, cannot be reached. Remedy: Make it available again.
   'ANCHOR_UNREACHABLE',
-  // The data of the rollback anchor has an invalid format. Cause: The file is not an anchor, or the peer runs another
-  // release. Remedy: Give the right anchor, and run the same release on both sides.
+  // The file is not a rollback anchor, or the peer runs another release. Remedy: Give the right anchor, and run the
+  // same release on both sides.
   'ANCHOR_MALFORMED',
   // The file is not a valid backup. Remedy: Use another backup.
   'BACKUP_MALFORMED',
@@ -126,24 +120,25 @@ export const RAFT_LOG_ERROR_CODES = [
   'DATA_DIRECTORY_MISSING',
   // Every user can write to the directory, and it is not empty. Remedy: Check its files and run `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
-  // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
+  // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only.
+  // Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
-  // A stored event or state has an unknown form. Cause: A later release wrote the journal, or the bytes are not from
-  // `encodeEvent`. Remedy: Use the release that wrote them.
+  // A later release wrote the journal, or the bytes are not from `encodeEvent`. Remedy: Use the release that wrote
+  // them.
   'JOURNAL_UNREADABLE',
-  // An unlock key was given, but the state is not locked. Cause: The state was created without a key, or its file was
-  // replaced. Remedy: If you created it without a key, open it without one and call `lock`.
+  // An unlock key was given, but the state was created without one, or its file was replaced. Remedy: If you created it
+  // without a key, open it without one and call `lock`.
   'NOT_LOCKED',
   // A snapshot cannot store your application's state, so the log keeps its events, and `lock` of a journal cannot erase
-  // a removed value. Cause: `evolve` has put a value into the state that is not plain data, such as `NaN` or an instance
-  // of a class. Remedy: Append an event that removes that value. Or raise `version`, and let `migrate` and `evolve`
-  // return plain data.
+  // a removed value. Cause: `evolve` has put a value into the state that is not plain data, such as `NaN` or an
+  // instance of a class. Remedy: Append an event that removes that value. Or raise `version`, and let `migrate` and
+  // `evolve` return plain data.
   'STATE_NOT_KEPT',
   // Your application's states in a manager, or the state of a journal, would take more than 256 MiB, or more heap than
-  // the process has. Cause: No event removes data from a state. Or a state holds a value that is not plain data, such as
-  // an instance of a class, so the log keeps all its events. Remedy: If the message names such a value, raise `version`,
-  // and let `migrate` and `evolve` return plain data. If it names the heap, give Node a larger one. Otherwise commit
-  // events that remove data, because only those are accepted.
+  // the process has. Cause: No event removes data from a state. Or a state holds a value that is not plain data, such
+  // as an instance of a class, so the log keeps all its events. Remedy: If the message names such a value, raise
+  // `version`, and let `migrate` and `evolve` return plain data. If it names the heap, give Node a larger one.
+  // Otherwise commit events that remove data, because only those are accepted.
   'STATE_TOO_LARGE',
   // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was
   // downgraded. Remedy: Update this program, or use a manager that runs the new version.
@@ -155,12 +150,11 @@ export const RAFT_LOG_ERROR_CODES = [
   // The text is not one unlock key. Remedy: Copy the whole key as it was printed. Spaces, quotes and line ends around
   // it do no harm.
   'UNLOCK_KEY_MALFORMED',
-  // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
+  // A later release created the unlock key. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
   // A call of the application's `store` has failed, or has a wrong result. The change may have been stored. Remedy:
-  // Read `cause`, and try again. In a journal, call `sync` first.
-  // For an envelope, `keys.load` must return exactly the bytes of `keys.save`. If another envelope has saved first, open
-  // this one again.
+  // Read `cause`, and try again. In a journal, call `sync` first. For an envelope, `keys.load` must return exactly the
+  // bytes of `keys.save`. If another envelope has saved first, open this one again.
   'STORE_FAILED',
   // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
   // answered. Or a driver or a column has changed a record. Remedy: If you have restored the database, open the block
