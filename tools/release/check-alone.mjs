@@ -83,7 +83,7 @@ const TOOLS = `await node.checkStore(node.memoryStore())
     assert.match(node.generateUnlockKey(), /^SWMKEY-1-/)`
 
 /** The pages that each of the four small packages needs. */
-const PAGES = ['api/shared.md', 'guides/storage.md', 'reference/errors.md', 'reference/limits.md']
+const PAGES = ['api/shared.md', 'tutorial.md', 'guides/storage.md', 'reference/errors.md', 'reference/limits.md']
 
 const read = (...path) => readFileSync(join(...path), 'utf8')
 

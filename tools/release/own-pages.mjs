@@ -7,16 +7,15 @@ import { readText } from '../portable.mjs'
 const CODE_OR_LINK = /^```[\s\S]*?^```|!?\[((?:`[^`\n]*`|[^[\]`\n])*)\]\((?!\w+:|#)([^)#\s]+)(#[^)\s]*)?\)/gm
 
 const INSTALL = 'docs/operations/deploy.md'
-/** Each block refers to these pages for its codes, its limits and its attackers. */
-const SHARED = ['errors', 'limits', 'threat-model'].map((page) => `docs/reference/${page}.md`)
-/** It has the calls and types that several packages have. */
-const SHARED_API = 'docs/api/shared.md'
+/** The pages for users link to each other and share the tutorial's setup, so each package has them all. */
+const START = ['docs/tutorial.md', 'docs/concepts.md']
+const FOLDERS = ['docs/guides', 'docs/operations', 'docs/reference']
 const SMALL_IMPORT = /from 'leastwise\/(?=(identity|tokens|raftlog|secrets)[/'])/g
 const OTHER_PAGES = '\nThe other pages of the manual are in the folder `docs` of the package `leastwise`.\n'
 
 /**
- * Returns the text of each page by its path in the tarball: the README, the pages that it links to, the pages that
- * its blocks need, and the reference of the package's exports. A link to any other page becomes plain text.
+ * Returns the text of each page by its path in the tarball: the README, the pages that it links to, the SDK's
+ * pages for users, and the API of the package. A link to any other page becomes plain text.
  */
 export function ownPages(root, name) {
   const readme = `packages/${name}/README.md`
@@ -25,17 +24,14 @@ export function ownPages(root, name) {
   const targetOf = (page, path) => posix.join(posix.dirname(page), path)
   const linksOf = (page) =>
     [...read(page).matchAll(CODE_OR_LINK)].flatMap(([, , path]) => (path === undefined ? [] : targetOf(page, path)))
-  const entryPoints = readdirSync(join(root, 'docs/api'))
-    .filter((file) => new RegExp(`^${name}(-node|-web|-x509)?(-parts)?\\.md$`).test(file))
-    .map((file) => `docs/api/${file}`)
-  const manualLinksOf = (page) => linksOf(page).filter((target) => /^docs\/.+\.md$/.test(target))
-  const isOfBlock = (page) => page.startsWith('docs/guides/')
-  const topics = manualLinksOf(readme)
-  const blocks = new Set(topics.filter(isOfBlock))
-  const needed = [...blocks].flatMap(manualLinksOf)
-  // The set grows during the iteration.
-  for (const page of blocks) for (const target of manualLinksOf(page).filter(isOfBlock)) blocks.add(target)
-  const all = [INSTALL, ...SHARED, ...topics, ...needed, ...blocks, ...entryPoints, SHARED_API]
+  const pagesIn = (folder) => readdirSync(join(root, folder)).map((file) => `${folder}/${file}`)
+  const ownApi = new RegExp(`/(shared|${name}(-node|-web|-x509)?(-parts)?)\\.md$`)
+  const all = [
+    ...START,
+    ...FOLDERS.flatMap(pagesIn),
+    ...pagesIn('docs/api').filter((page) => ownApi.test(page)),
+    ...linksOf(readme).filter((target) => /^docs\/.+\.md$/.test(target)),
+  ]
   const places = new Map([[readme, 'README.md'], ...all.map((page) => [page, page])])
 
   const relink = (page) =>
