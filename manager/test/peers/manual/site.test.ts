@@ -88,6 +88,8 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     ['revoke', 'docs/guides/nodes.html'],
     ['revoke token', 'docs/guides/nodes.html'],
     ['renew', 'docs/guides/nodes.html'],
+    ['Raft', 'docs/guides/raft.html'],
+    ['backup', 'docs/operations/outages.html'],
     ['FIPS', 'docs/guides/programs.html'],
     ['secret expire', 'docs/guides/secrets.html'],
     ['SECRET_WRONG_ZONE', 'docs/reference/errors.html'],
@@ -107,13 +109,25 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     },
   )
 
+  it.each([
+    ['docs/README', 'docs/guides/ca.html'],
+    ['docs/manager/README', 'docs/manager/tutorial.html'],
+  ])('has the chapters of %s.md in its navigation', async (index, start) => {
+    const chapters = readFileSync(join(ROOT, `${index}.md`), 'utf8').match(/(?<=^## ).+(?=\n\n- \[)/gm) ?? []
+    await show(urlOf(start))
+    await page.locator('#tsd-nav-container a').first().waitFor()
+    const entries = await page.locator('#tsd-nav-container a').allTextContents()
+    expect(chapters.length).toBeGreaterThan(2)
+    expect(entries.filter((entry) => chapters.includes(entry))).toEqual(chapters)
+  })
+
   it('gives the manager its own search and navigation', async () => {
     const results = await search('docs/manager/README.html', 'tokens.create')
     expect(results.filter((path) => !path.startsWith('docs/manager/'))).toEqual([])
     await page.keyboard.press('ArrowDown')
     await page.keyboard.press('Enter')
-    await page.waitForURL('**/manager.tokens.create.html')
-    expect(await page.locator('h1').textContent()).toBe('manager.tokens.create')
+    await page.waitForURL('**/api/leastwise.html#managertokenscreate')
+    expect(await page.locator('h4:target').textContent()).toBe('manager.tokens.create')
     expect(await page.locator('#tsd-nav-container a').first().textContent()).toBe('The ready-made manager')
   })
 
