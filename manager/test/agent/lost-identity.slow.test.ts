@@ -126,15 +126,15 @@ it.each(['openAgent', 'openNode'] as const)('%s joins again if a restored cluste
 })
 
 it.each([
-  ['MANAGER_REFUSED', 'newer', 'lost'],
-  ['MANAGER_REFUSED', 'held', 'usable'],
+  ['RECOVERY_KEY_SUPERSEDED', 'newer', 'lost'],
+  ['RECOVERY_KEY_SUPERSEDED', 'held', 'usable'],
   ['MANAGER_UNREACHABLE', 'newer', 'usable'],
-] as const)('with a manager of 0.4, %s and the %s certificate mean: %s', async (code, newest, verdict) => {
+] as const)('for a member, %s and the %s certificate mean: %s', async (code, newest, verdict) => {
   const cluster = await testCluster()
   const certificates = { held: await cluster.issue({}), newer: await cluster.issue({}) }
   const certificate = { csr: new Uint8Array(1), certificate: Buffer.from(certificates[newest].certificateChain) }
   const link = {
-    identityStanding: { read: async () => await Promise.resolve({ standing: 'other-rule' }) },
+    identityStanding: { read: async () => await Promise.resolve({ standing: 'member' }) },
     nodeCa: { nodeCertificateStatus: async () => await Promise.resolve({ certificate }) },
   } as unknown as ManagerLink
   const question = { held: certificates.held, pendingCsr: () => null, code, signal: new AbortController().signal }

@@ -15,9 +15,9 @@ import { checkProofTarget } from '../../packages/peer/src/proofs/request-match.t
 const ORIGIN = 'https://app.example'
 const CLAIMS = { jti: '', iat: 0, htm: 'GET', htu: `${ORIGIN}/`, qsh: hashContent('a=1'), qph: undefined, bsh: '' }
 
-function matches(signed: string, received: string, release: '0.3' | '0.4' = '0.4'): boolean {
+function matches(signed: string, received: string): boolean {
   const { resource, query } = parseRequestUrl('test', ORIGIN + signed)
-  const qph = release === '0.3' ? undefined : hashContent(toCanonicalQuery(query))
+  const qph = hashContent(toCanonicalQuery(query))
   const claims = {
     jti: '',
     iat: 0,
@@ -81,8 +81,7 @@ describe('the URL of a proof', () => {
     ['/q?a=1', '/q??a=1'],
     ['/q', '/q?='],
   ])('%s does not match %s', (signed, received) => {
-    for (const release of ['0.3', '0.4'] as const)
-      expect([matches(signed, signed, release), matches(signed, received, release)]).toEqual([true, false])
+    expect([matches(signed, signed), matches(signed, received)]).toEqual([true, false])
   })
 
   it('two queries that match give each name the same values', () => {

@@ -378,12 +378,14 @@ describe('the format of a DPoP request proof', () => {
     expect(proof).toMatch(/^eyJ0eXAiOiJkcG9wK2p3dCIs[\w.-]+$/)
   })
 
-  it('a proof has the URL in the form that release 0.3 compares, and a proof without the later claim qph is accepted', async () => {
+  it('a proof has the URL in its normal form, and a proof for a query is refused without the claim qph', async () => {
     const { manager, agent, forge } = await openOnDisk()
     const url = `${ORIGIN}/u/a@b%2c%7e?at=05:06&q=%7e%2f+x`
     const signed = { htu: `${ORIGIN}/u/a@b%2C~`, qsh: hash('sha256', 'at=05:06&q=~%2F+x', 'base64url') }
     expect(decodeJwt((await proveRequest(agent, url))().headers.get('dpop') ?? '')).toMatchObject(signed)
-    expect(await verdictOf(manager, new Request(url, { headers: { dpop: await forge({}, signed) } }))).toBe(agent.id)
+    expect(await verdictOf(manager, new Request(url, { headers: { dpop: await forge({}, signed) } }))).toBe(
+      'PROOF_MISMATCH',
+    )
   })
 
   it('a verifier rejects a proof with a wrong key, algorithm or type, or with an unknown header field', async () => {

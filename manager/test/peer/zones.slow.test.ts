@@ -117,7 +117,11 @@ describe('zones', requires('tmpfs'), () => {
         ...{ credentials, managers: [manager.address], clock: systemClock, random: systemRandom, signal: stop.signal },
         description: {
           ...{ hostname: 'inner', architecture: 'x64', os: 'linux', nanoCpus: 0, memoryBytes: 0, engineVersion: '' },
-          ...{ labels: { zone: 'inner', 'leastwise.zone': 'inner' }, plugins: [], tls: null },
+          ...{
+            labels: { zone: 'inner', 'leastwise.zone': 'inner', 'leastwise.abilities': 'worker programs' },
+            plugins: [],
+            tls: null,
+          },
         },
         worker: {
           applyAssignments: async (set) => {

@@ -66,7 +66,6 @@ export {
   MAX_HANDLER_NAMES_CHARS,
   NODE_VERSION_LABEL,
   type NodeAbilities,
-  OLDER_WORKER_ABILITIES,
   parseAbilities,
   UNNAMED_HANDLER,
 } from './nodes/abilities.ts'
@@ -76,7 +75,6 @@ export {
   formatLabels,
   hasAllLabels,
   NO_LABELS,
-  NODE_LABELS_GENERATION,
   type NodeLabels,
   parseNodeLabels,
 } from './nodes/node-labels.ts'

@@ -14,7 +14,7 @@ import {
   evolveCluster,
   snapshotEventsOf,
 } from '../../../packages/manager/src/state/cluster-decider.ts'
-import { decodeEvents, requiredGenerationOf } from '../../../packages/manager/src/state/event-kinds.ts'
+import { decodeEvents } from '../../../packages/manager/src/state/event-kinds.ts'
 import { isSealedSecret } from '../../../packages/manager/src/state/parts/sealed-secrets.ts'
 import { findProgramObstacle } from '../../../packages/runner/src/programs/program-obstacle.ts'
 
@@ -324,7 +324,7 @@ describe('a manager with a sealed secret', () => {
     expect(String(await value)).toBe('second')
   })
 
-  it('stores the mark as an event that only managers of release 0.4 read, also in a snapshot', () => {
+  it('reads the stored mark, also in a snapshot', () => {
     const { entry } = JSON.parse(
       readFileSync(new URL('../../vectors/cluster/sealed.json', import.meta.url), 'utf8'),
     ) as { entry: string }
@@ -332,7 +332,6 @@ describe('a manager with a sealed secret', () => {
     const state = events.reduce(evolveCluster, emptyCluster)
     for (const stored of [events, [...snapshotEventsOf(state)]]) {
       expect(isSealedSecret(stored.reduce(evolveCluster, emptyCluster), 's1')).toBe(true)
-      expect(Math.max(...stored.map(requiredGenerationOf))).toBe(4)
     }
     const removed = decideCluster(state, [{ part: 'secrets', command: { type: 'remove', id: 's1' } }]).reduce(
       evolveCluster,

@@ -11,7 +11,6 @@ import {
   admitsJobsOfStrangers,
   checkGitHubEvent,
 } from '../../../packages/manager/src/nodes/join-rules/github-events.ts'
-import { requiredGenerationOf } from '../../../packages/manager/src/state/event-kinds.ts'
 import {
   type JoinRuleEvent,
   joinRulesStatePart,
@@ -135,7 +134,6 @@ describe('a join rule', () => {
     })
     expect(stored).not.toThrow()
     expect(checked).toThrowCode('JOIN_JWT_REJECTED')
-    expect(events.map((event) => requiredGenerationOf({ part: 'joinRules', event }))).toEqual([3, 4, 3, 3])
     const { initial, evolve, history } = joinRulesStatePart
     expect([...history(events.reduce(evolve, initial))]).toEqual(expect.arrayContaining([...events]))
   })

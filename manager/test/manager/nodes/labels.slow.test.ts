@@ -12,7 +12,6 @@ import {
   snapshotEventsOf,
 } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent } from '../../../packages/manager/src/state/cluster-state.ts'
-import { requiredGenerationOf } from '../../../packages/manager/src/state/event-kinds.ts'
 import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
 import { buildSetLabelsCommand, labelsOf } from '../../../packages/manager/src/state/parts/labels.ts'
 import { idOf, joinCommands } from '../../cluster/support/fleet-support.ts'
@@ -164,7 +163,7 @@ describe('the labels of a node', () => {
 })
 
 describe('stored labels', () => {
-  it('are read from entries and snapshots, and need managers of release 0.4', () => {
+  it('are read from entries and snapshots', () => {
     const sample = new URL('../../vectors/cluster/labels.json', import.meta.url)
     const { events } = JSON.parse(readFileSync(sample, 'utf8')) as { readonly events: readonly ClusterEvent[] }
     const replayed = events.reduce(evolveCluster, emptyCluster)
@@ -174,7 +173,6 @@ describe('stored labels', () => {
         { disk: 'ssd', rack: '7' },
         1,
       ])
-    expect(new Set(events.map(requiredGenerationOf))).toEqual(new Set([4]))
     expect(decideCluster(emptyCluster, [buildSetLabelsCommand('nodes', 'n1')])).toEqual([])
   })
 

@@ -208,14 +208,4 @@ describe('the state of a cluster with temporary nodes', () => {
     expect(withSize(MAX_EVICTIONS / 4 - 1)).not.toThrow()
     expect(withSize(MAX_EVICTIONS / 4)).toThrowCode('MEMBERSHIP_FULL')
   })
-
-  it('refuses temporary nodes and join tokens for temporary nodes while a manager in the cluster runs release 0.2', () => {
-    const event = { type: 'manager-announced', nodeId: idOf(9), address: 'a:1', reads: 2 } as const
-    const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
-    const terms = { id: idOf(1), role: 'worker', secretHash: 'a'.repeat(64), now: 1, ttlMs: null, maxUses: null }
-    const mint = (more: object) => [{ part: 'tokens', command: { type: 'mint', ...terms, ...more } } as ClusterCommand]
-    expect(() => decideCluster(mixed, mint({ removeAfterMs: AWAY_MS }))).toThrowCode('MANAGER_TOO_OLD')
-    expect(() => decideCluster(mixed, joinCommands(1, 1, AWAY_MS))).toThrowCode('MANAGER_TOO_OLD')
-    expect(decideCluster(mixed, [...mint({}), noteTime(1)]).map(({ part }) => part)).toEqual(['tokens'])
-  })
 })

@@ -115,12 +115,4 @@ describe('nodes that read a granted secret', () => {
     expect(encodePlainData(events).length).toBeLessThan(200)
     expect(activeNodeReadersOf(events.reduce(evolveCluster, store.state()).grants, 's1')).toEqual([])
   })
-
-  it('while a manager runs an older release, creating a grant is refused but revoking a grant succeeds', async () => {
-    const { store } = await zoneOf(1)
-    const event = { type: 'manager-announced', nodeId: nodeId(9), address: 'old:4242', reads: 2 } as const
-    const mixed = evolveCluster(store.state(), { part: 'managers', event })
-    const revoked = decideCluster(mixed, [REVOKE]).reduce(evolveCluster, mixed)
-    expect(() => decideCluster(revoked, [GRANT])).toThrowCode('MANAGER_TOO_OLD')
-  })
 })

@@ -100,10 +100,8 @@ describe('stored services', () => {
     expect(restoreChecks.size).toBe(2)
   })
 
-  it('a volume of release 0.4 is adopted if it exists, and gets no details beside a manager of that release', () => {
+  it('a volume of release 0.4 is adopted if it exists, and gets details', () => {
     const state = replay(versions.entries)
-    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 4 } as const
-    const mixed = evolveCluster(state, { part: 'managers', event })
     const reporting = (words: string) => ({
       get: () => 'ready' as const,
       abilitiesOf: () => parseAbilities(`worker engine-up volumes=db ${words}`),
@@ -114,24 +112,16 @@ describe('stored services', () => {
     ]
     const lost = [existing, missing, reporting('')].map((presence) => isVolumeLost(state, presence, 'db', 'n1'))
     expect(lost).toEqual([false, true, false])
-    const [alone, beside] = [state, mixed].map((one) =>
-      buildUseVolumeCommands(one, existing, 'db', { nodeId: 'n1', slot: 1 }),
-    )
-    expect([alone, beside]).toMatchObject([[{ command: { details: { slot: 1, ids: ['0123456789ab'] } } }], []])
+    const commands = buildUseVolumeCommands(state, existing, 'db', { nodeId: 'n1', slot: 1 })
+    expect(commands).toMatchObject([{ command: { details: { slot: 1, ids: ['0123456789ab'] } } }])
   })
 
-  it('beside a manager of release 0.3, a service stores no digest and does not return to its former version', () => {
+  it('a stopped update that release 0.4 stored returns to the former version, and stores a digest', () => {
     const stop = { type: 'update-set', name: 'db', update: { state: 'stopped' } } as const
     const stopped = evolveCluster(replay(versions.entries), { part: 'services', event: stop })
-    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 3 } as const
-    const outcomes = [stopped, evolveCluster(stopped, { part: 'managers', event })].map((state) => [
-      findActiveFallback(state, requireService(state, 'db'))?.revision.number,
-      buildResolveImageCommands(state, requireService(state, 'db')).length,
-    ])
-    expect(outcomes).toEqual([
-      [2, 1],
-      [undefined, 0],
-    ])
+    const db = requireService(stopped, 'db')
+    expect(findActiveFallback(db)?.revision.number).toBe(2)
+    expect(buildResolveImageCommands(stopped, db)).toHaveLength(1)
   })
 
   it('a paused update and the former digest that release 0.6 stored stay in a snapshot, with the event that 0.5 refuses', () => {
@@ -144,30 +134,8 @@ describe('stored services', () => {
       current: { isRestart: true },
       fallback: { revision: { number: 2 } },
     })
-    expect(findActiveFallback(state, db)).toBeNull()
+    expect(findActiveFallback(db)).toBeNull()
     expect(events).toContainEqual({ part: 'services', event: { type: 'pause-chosen', name: 'db' } })
     expect(listTasks(state.tasks).at(-1)?.copyFacts?.formerDigest).toBe(`sha256:${'2'.repeat(64)}`)
-  })
-
-  it('beside a manager of release 0.5, only a service with pauseOnFailure is refused', async () => {
-    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 5 } as const
-    const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
-    const define = async (pauseOnFailure: boolean) => {
-      const wanted = await parseServiceRequest({ name: 'shop', command: ['shop'], pauseOnFailure })
-      return decideCluster(mixed, buildServiceDefinitionCommands(mixed, wanted, 0))
-    }
-    expect(await define(false)).toMatchObject([{ event: { type: 'service-set' } }])
-    await expect(define(true)).rejects.toThrowCode('MANAGER_TOO_OLD')
-  })
-
-  it('creating a service is refused while a manager of release 0.2 is in the cluster', async () => {
-    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 2 } as const
-    const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
-    const commands = buildServiceDefinitionCommands(
-      mixed,
-      await parseServiceRequest({ name: 'shop', command: ['shop'] }),
-      0,
-    )
-    expect(() => decideCluster(mixed, commands)).toThrowCode('MANAGER_TOO_OLD')
   })
 })

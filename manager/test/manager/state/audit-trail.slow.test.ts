@@ -101,10 +101,10 @@ describe('the stored audit trail', () => {
     ])
   })
 
-  it('lets a change pass without a record while a manager of release 0.4 is a member', () => {
+  it('records a change while the log lists a stopped manager of release 0.4', () => {
     const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 4 } as const
     const state = withRecord(evolveCluster(emptyCluster, { part: 'managers', event }), [])
-    expect([state.storedBytes > 0, [...auditStatePart.history(state.audit)]]).toEqual([true, []])
+    expect([...auditStatePart.history(state.audit)]).toHaveLength(1)
   })
 
   it('of release 0.5 can be read, and has the same hash', async () => {

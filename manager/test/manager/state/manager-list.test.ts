@@ -16,14 +16,6 @@ describe('the list of managers', () => {
     expect(managersStatePart.decide(fewer, announce(65))).toHaveLength(1)
   })
 
-  it("refuses a URL as a manager's address while another manager runs an older release", () => {
-    const older = { type: 'manager-announced', nodeId: 'm1', address: 'a:1', reads: 2 } as const
-    const managers = managersStatePart.evolve(managersStatePart.initial, older)
-    const announce = { type: 'announce', address: 'https://app.example/leastwise' } as const
-    expect(() => managersStatePart.decide(managers, { ...announce, nodeId: 'm2' })).toThrowCode('MANAGER_TOO_OLD')
-    expect(managersStatePart.decide(managers, { ...announce, nodeId: 'm1' })).toHaveLength(1)
-  })
-
   it('records the event format that each manager can read, even if a snapshot from release 0.1 lacks that format', () => {
     const told = { type: 'announce', nodeId: 'm1', address: 'a:1' } as const
     const first = managersStatePart
@@ -31,7 +23,6 @@ describe('the list of managers', () => {
       .reduce(managersStatePart.evolve, managersStatePart.initial)
     expect([...managersStatePart.history(first)]).toEqual(managersStatePart.decide(managersStatePart.initial, told))
     expect(managersStatePart.decide(first, told)).toEqual([])
-    expect(managersStatePart.decide(first, { ...told, again: true })).toHaveLength(1)
     const kept = { type: 'manager-announced', nodeId: 'm1', address: 'a:1' } as const
     const older = managersStatePart.evolve(managersStatePart.initial, kept)
     expect([...managersStatePart.history(older)]).toEqual([kept])

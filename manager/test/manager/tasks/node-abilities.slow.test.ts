@@ -5,7 +5,6 @@ import { until } from '../../../../test/support/until.ts'
 import {
   DOCKER_ENGINE_ABILITIES,
   formatAbilities,
-  OLDER_WORKER_ABILITIES,
   parseAbilities,
 } from '../../../packages/contract/src/nodes/abilities.ts'
 import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
@@ -30,6 +29,7 @@ import { createSecretWithId } from '../../cluster/support/cluster-support.ts'
 import { idOf, joinCommands } from '../../cluster/support/fleet-support.ts'
 import stored from '../../vectors/cluster/jobs.json' with { type: 'json' }
 
+const UNDECLARED = parseAbilities('')
 const NOW = Date.UTC(2026, 11, 1)
 const NEW_WORK = [{ handler: 'bill' }, { image: 'mariadb' }, { command: ['true'], timeoutMs: 1000 }] as const
 
@@ -66,11 +66,11 @@ describe('the capabilities that a node reports', () => {
   })
 })
 
-describe('workers of an earlier release', () => {
-  it('an older worker gets tasks with a command or a spec, but no task with a field that the worker would ignore', async () => {
+describe('Docker engines, and nodes that do not report what they can run', () => {
+  it('an undeclared node gets no task, and an engine none with a field that it would ignore', async () => {
     const state = (await storeWithWorkers(1, 2)).state()
     const presence = createPresenceTracker()
-    for (const [at, abilities] of [DOCKER_ENGINE_ABILITIES, OLDER_WORKER_ABILITIES].entries()) {
+    for (const [at, abilities] of [DOCKER_ENGINE_ABILITIES, UNDECLARED].entries()) {
       presence.set(idOf(at + 1), 'ready')
       presence.described(idOf(at + 1), abilities)
     }
@@ -79,10 +79,9 @@ describe('workers of an earlier release', () => {
     const name = (number: number, work: TaskFieldsRequiringNodeAbilities) => () => {
       checkRequestedNode(state, presence, idOf(number), work)
     }
-    expect([choose({}), choose({ spec: '1' })]).toEqual([idOf(2), idOf(2)])
-    for (const work of NEW_WORK) {
+    for (const work of [{}, { spec: '1' }, ...NEW_WORK]) {
       expect(() => choose(work)).toThrowCode('NO_NODE_READY')
-      expect(name(2, work)).toThrowCode('NO_NODE_READY')
+      expect(name(2, work)).toThrow('does not report what it can run')
     }
     expect(name(1, { image: 'mariadb' })).not.toThrow()
     expect(name(1, { image: 'mariadb', timeoutMs: 1000 })).toThrowCode('NO_NODE_READY')
@@ -106,12 +105,12 @@ describe('workers of an earlier release', () => {
     ).toThrow('With content trust, a function needs a name')
   })
 
-  it('a task with an identity is not assigned to an older worker or to a Docker engine', async () => {
+  it('a task with an identity is not assigned to an undeclared node or to a Docker engine', async () => {
     const state = (await storeWithWorkers(1)).state()
     const identity = { certificate: 'svid.pem' }
-    for (const [abilities, work] of [
-      [OLDER_WORKER_ABILITIES, { identity }],
-      [DOCKER_ENGINE_ABILITIES, { identity, image: 'mariadb' }],
+    for (const [abilities, work, message] of [
+      [UNDECLARED, { identity }, 'does not report'],
+      [DOCKER_ENGINE_ABILITIES, { identity, image: 'mariadb' }, 'identity'],
     ] as const) {
       const presence = createPresenceTracker()
       presence.set(idOf(1), 'ready')
@@ -120,14 +119,14 @@ describe('workers of an earlier release', () => {
       expect(() => chooseNode(state, needs, presence)).toThrowCode('NO_NODE_READY')
       expect(() => {
         checkRequestedNode(state, presence, idOf(1), work)
-      }).toThrow('identity')
+      }).toThrow(message)
       const withholding = withholdUnsupportedTasks({ store: await storeWithWorkers(), now: () => NOW }, abilities)
       expect(withholding.applies({ ...work, secrets: [] } as never)).toBe(true)
     }
   })
 
-  it.each(NEW_WORK)(
-    "an older worker does not receive a pending task with the unsupported fields %j, or that task's secret",
+  it.each([{ command: ['true'] }, ...NEW_WORK])(
+    "an undeclared node does not receive a pending task with the fields %j, or that task's secret",
     async (work) => {
       const store = await storeWithWorkers(1)
       const create = async (id: string, request: Parameters<typeof parseTask>[0]) => {
@@ -135,30 +134,13 @@ describe('workers of an earlier release', () => {
         await store.commit((state) => buildTaskCreationCommands(state, task))
       }
       await create('new', { ...work, secrets: ['source=db'] })
-      await create('plain', { command: ['true'] })
-      const withholding = withholdUnsupportedTasks({ store, now: () => NOW }, OLDER_WORKER_ABILITIES)
+      const withholding = withholdUnsupportedTasks({ store, now: () => NOW }, UNDECLARED)
       const sets = followAssignmentSets(store, idOf(1), undefined, withholding)
-      expect((await sets.next()).value?.changes).toMatchObject([{ item: { task: { id: 'plain' } } }])
+      expect((await sets.next()).value?.changes).toEqual([])
       await until('the rejection', () => findTask(store.state().tasks, 'new')?.state === 'rejected')
-      await create('next', { command: ['true'] })
-      expect((await sets.next()).value?.changes).toMatchObject([{ item: { task: { id: 'next' } } }])
       await sets.return?.()
     },
   )
-})
-
-it('draining a node and using newer task fields are refused while a manager of release 0.2 is in the cluster', async () => {
-  const older = { type: 'manager-announced', nodeId: idOf(9), address: '10.0.0.2:4242', reads: 2 } as const
-  const state = evolveCluster((await storeWithWorkers(1)).state(), { part: 'managers', event: older })
-  const run = { type: 'run', id: 't1', nodeId: idOf(1), command: [], secrets: [], now: NOW } as const
-  for (const work of [
-    ...NEW_WORK,
-    { spec: '1', key: { name: 'k', digest: 'd' } },
-    { spec: '1', identity: { certificate: 'a' } },
-  ])
-    expect(() => decideCluster(state, [{ part: 'tasks', command: { ...run, ...work } }])).toThrowCode('MANAGER_TOO_OLD')
-  const drain = { part: 'drains', command: { type: 'drain', nodeId: idOf(1) } } as const
-  expect(() => decideCluster(state, [drain])).toThrowCode('MANAGER_TOO_OLD')
 })
 
 it('removing a drained node deletes the record that marks the node as drained', async () => {

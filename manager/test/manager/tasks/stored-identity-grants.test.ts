@@ -2,7 +2,6 @@ import { systemRandom } from '@leastwise/identity/node'
 import { expect, it } from 'vitest'
 import { emptyCluster, snapshotEventsOf } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
-import { decodeEvents, requiredGenerationOf } from '../../../packages/manager/src/state/event-kinds.ts'
 import {
   identityGrantsStatePart,
   listGrantUsesOfNode,
@@ -34,9 +33,8 @@ it('a restore asks the operator to check the grants of identities', () => {
   expect(measures).toMatchObject([{ step: { command: ['identity', 'ls'] } }])
 })
 
-it('a stored rule with reusable JWTs can be read, and needs managers of 0.5 as a grant does', () => {
+it('a stored rule with reusable JWTs can be read', () => {
   expect(snapshotOf(applyEntry(emptyCluster, encode(stored.reusableRule)).state, 'joinRules')).toEqual(
     stored.reusableRule,
   )
-  expect(decodeEvents(encode([stored.entry[0], ...stored.reusableRule])).map(requiredGenerationOf)).toEqual([5, 5])
 })

@@ -3,17 +3,12 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { verifyAudit } from '@leastwise/cluster'
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { startPostgres, type TestPostgres } from '../../../../test/peers/support/postgres.ts'
-import { openManager as openOlderReplica } from '../../../packages/manager/src/api/open-manager.ts'
-import { postgresLog as olderPostgresLog } from '../../../packages/manager/src/stores/postgres/postgres-log.ts'
 import { readRecords, summarize } from '../../cluster/support/audit-records.ts'
 import { run } from '../../cluster/support/cluster-processes.ts'
 import { replicasOn, secretNames } from '../support/replicas.ts'
-
-// The sources stand for release 0.4. All other replicas here run the built packages.
-vi.mock('../../../packages/manager/src/state/event-generation.ts', () => ({ EVENT_GENERATION: 4 }))
 
 const WRITER = join(import.meta.dirname, '../support/writing-replica.mjs')
 
@@ -62,21 +57,4 @@ describePeer('the audit trail on PostgreSQL', needs('initdb', 'pgbouncer'), () =
     await run(['secret', 'create', 'db', '--postgres'], { env, input: 'heron' })
     expect((await readRecords(manager)).map(summarize)).toEqual(['database secret/create db'])
   })
-
-  it('begins when the last replica of an older release has stopped', async () => {
-    const { open, database, unlockKey } = await replicasOn(postgres)
-    await using older = await openOlderReplica({
-      log: olderPostgresLog({ connectionString: database.pooledUrl }),
-      unlockKey,
-      listen: '127.0.0.1:0',
-    })
-    const newer = await open()
-    const isPaused = async () => (await newer.status()).cluster?.warnings.some(({ kind }) => kind === 'audit-paused')
-    await newer.secrets.create({ name: 'early', value: 'heron' })
-    expect(await isPaused()).toBe(true)
-    await older.close()
-    await expect.poll(isPaused, { timeout: 60_000, interval: 500 }).toBe(false)
-    await newer.secrets.create({ name: 'late', value: 'heron' })
-    expect((await readRecords(newer)).map(summarize)).toEqual(['program secret/create late'])
-  }, 120_000)
 })

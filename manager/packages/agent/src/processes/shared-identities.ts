@@ -35,8 +35,8 @@ export function createIdentityServer({ share }: IdentityFeed, send: (answer: Ide
   }
 }
 
-/** Asks one process that holds the session for identities. `send` is null if that process is too old to answer. */
-export function createIdentityClient(send: ((request: IdentityRequest) => void) | null) {
+/** Asks one process that holds the session for identities. */
+export function createIdentityClient(send: (request: IdentityRequest) => void) {
   const answered = createNotifier()
   /** The newest unread answer to each open request. */
   const unread = new Map<number, IdentityAnswer | null>()
@@ -44,11 +44,6 @@ export function createIdentityClient(send: ((request: IdentityRequest) => void) 
   let isClosed = false
 
   const begin = (request: IdentityRequest): Disposable => {
-    if (send === null)
-      throw new ClusterError(
-        'USAGE',
-        'the process that holds the session runs an older release, which has no identities; restart it with this release',
-      )
     unread.set(request.id, null)
     send(request)
     return {

@@ -1,6 +1,6 @@
 import { type EngineReport, formatEngineReport, parseEngineReport } from './engine-report.ts'
 
-/** The label in a node's description that lists what the node can run. Workers before release 0.3 omit this label. */
+/** The label in a node's description that lists what the node can run. */
 export const ABILITIES_LABEL = 'leastwise.abilities'
 
 /**
@@ -31,10 +31,10 @@ export const MAX_HANDLER_NAMES_CHARS = 4000
  */
 export interface NodeAbilities {
   /**
-   * The kind of node. `engine` is an unmodified Docker engine. `older` is a worker of an earlier release, which does
-   * not report what it can run.
+   * The kind of node. `engine` is an unmodified Docker engine. `undeclared` is a node that does not report what it
+   * can run. It might ignore any field of a task, so it gets no task.
    */
-  readonly kind: 'engine' | 'older' | 'worker'
+  readonly kind: 'engine' | 'undeclared' | 'worker'
   /** True for an agent: a worker that never starts a program or a container. */
   readonly isAgent?: true
   readonly programs: boolean
@@ -48,7 +48,7 @@ export interface NodeAbilities {
   /** The error code of the node's last refresh of signed metadata, if that failed. */
   readonly refreshFailure?: string
   readonly engine?: EngineReport
-  /** The version of the node's package. Nodes before release 0.6 report none. */
+  /** The version of the node's package. */
   readonly version?: string
 }
 
@@ -56,11 +56,11 @@ export interface NodeAbilities {
 export const AGENT_LIMITS_TEXT =
   'is an agent, and starts no program and no container; name one of its functions as the handler, or choose another node'
 
-export const OLDER_WORKER_ABILITIES: NodeAbilities = {
-  kind: 'older',
-  programs: true,
+const UNDECLARED_ABILITIES: NodeAbilities = {
+  kind: 'undeclared',
+  programs: false,
   containers: false,
-  handlers: [],
+  handlers: null,
   maxTasks: null,
 }
 
@@ -102,7 +102,7 @@ export const formatAbilities = ({
 export function parseAbilities(text: string): NodeAbilities {
   const words = new Set(text.split(' '))
   if (words.has('engine')) return DOCKER_ENGINE_ABILITIES
-  if (!words.has('worker')) return OLDER_WORKER_ABILITIES
+  if (!words.has('worker')) return UNDECLARED_ABILITIES
   const names = [...words].flatMap((word) => (word.startsWith('=') ? [word.slice(1)] : []))
   const limit = / max=([1-9]\d{0,15})(?: |$)/.exec(text)?.[1]
   const refreshFailure = / stale=(\w{1,64})(?: |$)/.exec(text)?.[1]

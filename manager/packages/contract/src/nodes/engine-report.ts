@@ -4,7 +4,7 @@
  */
 export const ENGINE_REPORT_LABEL = 'leastwise.engine'
 
-/** What a worker says about its container engine. Workers before release 0.4 send no report. */
+/** What a worker says about its container engine. */
 export interface EngineReport {
   /** Whether the engine has stopped answering. */
   readonly isDown: boolean
@@ -18,7 +18,7 @@ export interface EngineReport {
   readonly ports: readonly string[]
   /** The services with a port that another container or program holds. */
   readonly takenPorts: readonly string[]
-  /** The existing volumes of each service, as `SERVICE:ID.ID`. Workers before release 0.5 omit the list. */
+  /** The existing volumes of each service, as `SERVICE:ID.ID`. */
   readonly volumeIds?: readonly string[]
   /** Present if the worker reads the label `leastwise.copy` of a task. */
   readonly readsCopyFacts?: true

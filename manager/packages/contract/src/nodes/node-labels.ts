@@ -9,9 +9,6 @@ export type NodeLabels = Readonly<Record<string, string>>
 
 export const NO_LABELS: NodeLabels = Object.freeze({})
 
-/** The first generation (format version) of events that supports the labels of nodes. */
-export const NODE_LABELS_GENERATION = 4
-
 // Limit: key of a node's label. Allowed: 1 to 128 letters, digits and `_ . / -`, with a letter or digit first.
 // Beyond it: `USAGE`.
 const LABEL_KEY_PATTERN = /^[A-Za-z0-9][\w./-]{0,127}$/

@@ -72,7 +72,7 @@ export interface IdentityMethods<Where extends Place = 'here'> {
    * Lets each node of a zone get the certificates and JWTs of a service. A second call for the same service and zone
    * replaces the audiences and the lifetime. The cluster needs a `trustDomain`, and for JWTs an `issuer`.
    *
-   * @throws ClusterError `USAGE`, `IDENTITY_NOT_CONFIGURED`, `MANAGER_TOO_OLD`
+   * @throws ClusterError `USAGE`, `IDENTITY_NOT_CONFIGURED`
    */
   readonly grant: (grant: IdentityGrant) => Promise<IdentityGrantAnswer>
   /**

@@ -197,7 +197,7 @@ export interface JoinRuleMethods<Where extends Place = 'here'> {
    * `audience`, a `sub` and an `iat`. One temporary worker can join for each pod. For JWTs without a
    * pod, one worker can join for each JWT. The event `join-refused` has the reason for a refusal.
    *
-   * @throws ClusterError `USAGE`, `JOIN_RULE_EXISTS`, `MANAGER_TOO_OLD`
+   * @throws ClusterError `USAGE`, `JOIN_RULE_EXISTS`
    *
    * @example
    * ```ts

@@ -192,7 +192,7 @@ export interface NodeMethods<Where extends Place = 'here'> {
    * Changes the labels of a node. The node's tasks keep running. Copies of a service that needs a removed label move to
    * other nodes, as in a drain.
    *
-   * @throws ClusterError `USAGE`; `MANAGER_TOO_OLD` while a manager is not yet updated.
+   * @throws ClusterError `USAGE`
    *
    * @example
    * ```ts
@@ -206,8 +206,6 @@ export interface NodeMethods<Where extends Place = 'here'> {
    * worker's current tasks run to their end, and the copies of services move to other nodes one by one. A copy stays
    * while no other node can take it, and the service reports that. The call does not wait for the tasks or the copies.
    * A drain survives restarts, and does not reduce the node's rights: use `evict` for a node that you do not trust.
-   *
-   * @throws ClusterError `MANAGER_TOO_OLD` while a manager is not yet updated.
    *
    * @example
    * ```ts

@@ -28,5 +28,5 @@ export const valueIdForNodeReader = (readerId: string, secretId: string): string
 // Limit: secrets that one node reads without a task. Beyond it: `NODE_FULL`.
 export const MAX_SECRETS_READ_WITHOUT_TASK = 500
 
-/** The label that holds the time at which a granted value expires, in epoch milliseconds. Release 0.6 omits it. */
+/** The label that holds the time at which a granted value expires, in epoch milliseconds. */
 export const EXPIRY_LABEL = 'leastwise.expires'

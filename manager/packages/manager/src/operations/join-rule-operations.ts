@@ -20,16 +20,10 @@ import { findIssuerFileProblems } from '../nodes/join-rules/issuer-files.ts'
 import { clusterDigestOf } from '../nodes/join-rules/standing.ts'
 import { buildNodeRemovalCommands } from '../nodes/temporary/departure.ts'
 import { REMOVALS_PER_LOG_ENTRY } from '../nodes/temporary/remove-absent.ts'
-import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { listJobs } from '../state/follow-credentials.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
-import {
-  countJoinRuleNodes,
-  GITHUB_EVENT_CHECK_GENERATION,
-  type JoinRule,
-  rightsOfRule,
-} from '../state/parts/identity/join-rules.ts'
+import { countJoinRuleNodes, type JoinRule, rightsOfRule } from '../state/parts/identity/join-rules.ts'
 import { createdByFieldOf } from '../state/parts/identity/makers.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerUnpagedList } from './lists.ts'
@@ -86,16 +80,9 @@ const listResetOptions = (before: JoinRule | null, after: JoinRule, given: NewJo
       `the rule had ${name} (${flag}), which this call has reset; to keep it, create the rule again with it`,
   )
 
-/**
- * Adds the check of GitHub's events to a rule. A rule that names its workflow gets no check. Neither does a rule in a
- * cluster with a manager that would ignore the check.
- */
-const withGitHubEventCheck = (state: ClusterState, rule: JoinRule): JoinRule =>
-  isGitHubRuleWithoutEvent(rule) &&
-  !namesGitHubWorkflow(rule) &&
-  findManagerWithOlderGeneration(state, GITHUB_EVENT_CHECK_GENERATION) === null
-    ? { ...rule, checksGitHubEvent: true }
-    : rule
+/** Adds the check of GitHub's events to a rule. A rule that names its workflow gets no check. */
+const withGitHubEventCheck = (rule: JoinRule): JoinRule =>
+  isGitHubRuleWithoutEvent(rule) && !namesGitHubWorkflow(rule) ? { ...rule, checksGitHubEvent: true } : rule
 
 function buildSetJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly ClusterCommand[] {
   const before = lookUpEntry(joinRules.rules, rule.name)
@@ -133,12 +120,7 @@ function buildSetJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): 
       'JOIN_RULE_EXISTS',
       'a rule of this name differs in reusableJwts (--reusable-jwts); remove it, or choose another name',
     )
-  // The earlier check of GitHub's events stays, even if an older manager has joined since.
-  const next = {
-    ...rule,
-    ...(before.checksGitHubEvent && { checksGitHubEvent: true as const }),
-    createdAt: before.createdAt,
-  }
+  const next = { ...rule, createdAt: before.createdAt }
   return isDeepStrictEqual(before, next) ? [] : [{ part: 'joinRules', command: { type: 'set', rule: next } }]
 }
 
@@ -168,7 +150,7 @@ export function createJoinRuleHandlers(context: OperationContext): readonly Oper
       let reset: readonly string[] = []
       const state = await store.commit((latest) => {
         reset = listResetOptions(lookUpEntry(latest.joinRules.rules, rule.name), rule, given)
-        const commands = buildSetJoinRuleCommands(latest, withGitHubEventCheck(latest, rule))
+        const commands = buildSetJoinRuleCommands(latest, withGitHubEventCheck(rule))
         return commands.length === 0 ? [] : [...commands, ...recordMaker(latest)]
       })
       const stored = lookUpEntry(state.joinRules.rules, rule.name) ?? rule

@@ -18,7 +18,7 @@ export function nodeStateOf({ nodeId: self, presence, store }: NodeAnswerContext
 
 function runsOf({ presence }: NodeAnswerContext, { nodeId, role }: NodeRecord): NodeAnswer['runs'] {
   const abilities = presence.abilitiesOf(nodeId)
-  if (abilities === null || abilities.kind === 'older' || role !== 'worker') return undefined
+  if (abilities === null || role !== 'worker') return undefined
   const { programs, containers, handlers, maxTasks } = abilities
   const runs = { programs, containers, handlers: [...(handlers ?? [])] }
   return maxTasks === null ? runs : { ...runs, maxTasks }

@@ -20,7 +20,6 @@ import {
 } from '../state/parts/service-list.ts'
 import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
 import { isMarkedSinceRestore } from '../state/restore-marks.ts'
-import { canStoreMarks } from '../state/stored-marks.ts'
 import { buildTaskCreationCommands } from '../tasks/creation-commands.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import { toWireTask } from './wire-assignments.ts'
@@ -164,7 +163,7 @@ export function buildAdoptionCommands(
   if (known !== null)
     return hasMissedRestart(state, service, known.revision) ? [] : buildSlotCommands(state, service, record, known)
   // An update that was asked for after the restore replaces the copy. An unfinished update of the backup does not.
-  const target = targetRevisionOf(state, service)
+  const target = targetRevisionOf(service)
   const revision = service.updatedAt > lastRestoreTimeOf(state) ? record.revision : target.number
   const task = toPlaceholder(copy, parts.now(), target.work.identity)
   return buildSlotCommands(state, service, record, { task, revision })
@@ -188,7 +187,7 @@ export function buildOwnSlotCommands(
   if (service === null || record === null || !isUnknownTask(state, record, copy.taskId)) return []
   const former = findTask(state.tasks, record.taskId ?? '')
   if (former?.nodeId !== copy.nodeId || former.state !== 'running' || former.isUnwanted === true) return []
-  if (reported.some(({ taskId }) => taskId === former.id) || !canStoreMarks(state)) return []
+  if (reported.some(({ taskId }) => taskId === former.id)) return []
   if (fingerprintOf(former) === copy.fingerprint) return []
   const task = toPlaceholder(copy, now, former.identity)
   return buildSlotCommands(state, service, record, { task, revision: record.revision })

@@ -11,7 +11,7 @@ import {
   hasPreparationFailed,
   type Replacement,
 } from './preparations.ts'
-import { hasOlderServiceManager, toStopUpdateCommand } from './service-versions.ts'
+import { toStopUpdateCommand } from './service-versions.ts'
 import { buildServiceView, type ServiceView, type ServiceViewInputs } from './service-view.ts'
 import { buildAddVolumeCommands, listCopiesInUse } from './service-volumes.ts'
 import { createCopyTask, type StartCopyDependencies, toCopyTaskFields } from './start-copy.ts'
@@ -47,9 +47,7 @@ function buildFailedUpdateCommands(service: ServiceRecord, view: ServiceView): r
 const buildUnneededPreparationCommands = (state: ClusterState, service: ServiceRecord, view: ServiceView) =>
   listServiceCopies(service).flatMap((copy) => {
     const { preparations = [] } = copy
-    const needed = preparations.filter(
-      ({ taskId }) => !hasOlderServiceManager(state) && view.preparations.some(({ task }) => task.id === taskId),
-    )
+    const needed = preparations.filter(({ taskId }) => view.preparations.some(({ task }) => task.id === taskId))
     return needed.length === preparations.length ? [] : buildSetPreparationsCommands(state, service, copy, needed)
   })
 

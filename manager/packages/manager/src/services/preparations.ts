@@ -12,7 +12,7 @@ import {
 } from '../state/parts/service-list.ts'
 import { findTask, hasTaskEnded, type TaskRecord } from '../state/parts/task-list.ts'
 import { buildTaskRemovalCommands, toSetCopyCommand } from './copy-commands.ts'
-import { hasOlderServiceManager, toSetServiceCommand } from './service-versions.ts'
+import { toSetServiceCommand } from './service-versions.ts'
 
 // Limit: pause before a node that failed to prepare a copy of a service is asked again. Allowed: 1 minute.
 // Beyond it: -.
@@ -72,7 +72,7 @@ export function findReplacement(
   if (successor === undefined) return null
   const { slot, revision } = successor
   const { work } = revisionsOf(service).find(({ number }) => number === revision) ?? service.current
-  if (!needsPreparation(work) || hasOlderServiceManager(state)) return { successor, state: 'unprepared' }
+  if (!needsPreparation(work)) return { successor, state: 'unprepared' }
   const own = listPreparations(state, service).filter((one) => one.copy.slot === slot && one.revision === revision)
   // A preparation on another suitable node is kept. Otherwise each change of the nodes' loads could begin a new pull.
   const isSuitable = ({ task }: Preparation): boolean =>
@@ -121,7 +121,7 @@ export function buildAddPreparationCommands(
 export function buildResolveImageCommands(state: ClusterState, service: ServiceRecord): readonly ClusterCommand[] {
   const { current } = service
   const isTag = current.work.image?.includes('@') === false
-  if (!isTag || current.resolvedImage !== undefined || hasOlderServiceManager(state)) return []
+  if (!isTag || current.resolvedImage !== undefined) return []
   const tasks = listServiceCopies(service).flatMap((copy) => [copy, ...(copy.preparations ?? [])])
   for (const { taskId, revision } of tasks) {
     const task = revision === current.number ? findTask(state.tasks, taskId ?? '') : null

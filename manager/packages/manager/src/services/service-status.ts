@@ -116,7 +116,7 @@ function explainProgress({ copies, replacement }: ServiceView): Wording | null {
 /** Says which copy has stopped an update, and how far the return to the former version is. */
 function explainStoppedUpdate(service: ServiceRecord, view: ServiceView, facts: ServiceStatusInputs): Wording {
   const failure = say`a new copy has failed: ${verbatim(service.update.reason ?? '')}`
-  const fallback = findActiveFallback(facts.state, service)?.revision
+  const fallback = findActiveFallback(service)?.revision
   if (service.pauseOnFailure === true) {
     const updated = view.copies.filter(({ copy }) => copy.revision === service.current.number)
     const running = updated.filter(({ copy, isUnhealthy }) => copy.state === 'running' && !isUnhealthy).length

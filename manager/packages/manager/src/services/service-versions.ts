@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
 import { DEFAULT_STOP_GRACE_MS } from '@leastwise/contract'
-import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import {
   listServiceCopies,
@@ -14,16 +13,6 @@ import {
 } from '../state/parts/service-list.ts'
 import { findTask } from '../state/parts/task-list.ts'
 import { hasNewerCopy } from './newer-copies.ts'
-
-/** The first generation of managers that prepares successors, keeps digests and returns to former versions. */
-const SAFE_UPDATES_GENERATION = 4
-
-/**
- * Whether a manager of release 0.3 is in the cluster. All managers then update services in the way of that release,
- * because they would otherwise undo each other's steps.
- */
-export const hasOlderServiceManager = (state: ClusterState): boolean =>
-  findManagerWithOlderGeneration(state, SAFE_UPDATES_GENERATION) !== null
 
 export function pickServiceSettings({
   replicas,
@@ -70,16 +59,15 @@ export const findFormerVersion = (service: ServiceRecord): ServiceVersion | null
   findReplacedVersion(service) ?? service.previous ?? null
 
 /** Returns the version to which the copies return because an update has failed; null if they do not return. */
-export function findActiveFallback(state: ClusterState, service: ServiceRecord): ServiceVersion | null {
-  if (service.update.state !== 'stopped' || service.pauseOnFailure === true || hasOlderServiceManager(state))
-    return null
+export function findActiveFallback(service: ServiceRecord): ServiceVersion | null {
+  if (service.update.state !== 'stopped' || service.pauseOnFailure === true) return null
   const version = findReplacedVersion(service)
   return service.former.some(({ number }) => number === version?.revision.number) ? version : null
 }
 
 /** Returns the revision that the copies of a service should run now. */
-export const targetRevisionOf = (state: ClusterState, service: ServiceRecord): ServiceRevision =>
-  findActiveFallback(state, service)?.revision ?? service.current
+export const targetRevisionOf = (service: ServiceRecord): ServiceRevision =>
+  findActiveFallback(service)?.revision ?? service.current
 
 type ServiceVersions = Pick<ServiceDefinition, 'current' | 'fallback' | 'previous'>
 type ServiceWithoutVersions = Omit<ServiceDefinition, keyof ServiceVersions>
@@ -114,7 +102,7 @@ export function toUpdateServiceCommand(
   current: ServiceRevision,
   at: number,
 ): ClusterCommand {
-  const good = hasOlderServiceManager(state) ? null : findLastGoodVersion(state, before)
+  const good = findLastGoodVersion(state, before)
   return toSetServiceCommand(wanted, { current, fallback: good?.revision.number === current.number ? null : good }, at)
 }
 

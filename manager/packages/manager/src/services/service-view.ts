@@ -24,7 +24,7 @@ import {
   listNodesForServicePlan,
   type PlacementInputs,
 } from './service-nodes.ts'
-import { findActiveFallback, hasOlderServiceManager, targetRevisionOf } from './service-versions.ts'
+import { findActiveFallback, targetRevisionOf } from './service-versions.ts'
 import { listDataNodeIds } from './service-volumes.ts'
 import { listReturningCopies } from './volume-details.ts'
 
@@ -102,7 +102,7 @@ function buildServiceCopyView(
   const task = findTask(state.tasks, taskId ?? endedTaskIds.at(-1) ?? '')
   // A task is stopped for its successor only when that is prepared, or needs no preparation.
   const isReplaced = preparedNodeId !== undefined || task?.isUnwanted === true
-  const keepsRevision = !isReplaced && isNewerThanBackup !== true && !hasOlderServiceManager(state)
+  const keepsRevision = !isReplaced && isNewerThanBackup !== true
   const copy = { ...record, hasData: withData.delete(nodeId), keepsRevision }
   const isReachable = nodeOf(state.membership, nodeId) !== null && isNodeReady(state, presence, nodeId)
   // The health check of a copy that stops is expected to fail.
@@ -185,7 +185,7 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
   const now = sources.now()
   const withData = new Set(listDataNodeIds(state, service))
   const copies = listServiceCopies(service).map((record) => buildServiceCopyView(state, presence, record, withData))
-  const fallback = findActiveFallback(state, service)?.revision.number
+  const fallback = findActiveFallback(service)?.revision.number
   let validForMs = Infinity
   /**
    * Returns whether the remaining waiting time `ms` is above 0. If so, the function also lowers `validForMs` to at most
@@ -243,7 +243,7 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
   // With `pauseOnFailure` it does not, because the new version may have converted the data to which the copy returns.
   const isLeftAsItIs = update.state === 'stopped' && fallback === undefined && service.pauseOnFailure !== true
   const outdated = isLeftAsItIs ? service.former[0] : undefined
-  const returning = listReturningCopies(state, service, outdated ?? targetRevisionOf(state, service))
+  const returning = listReturningCopies(state, service, outdated ?? targetRevisionOf(service))
   const wholePlan = planService(
     {
       replicas,

@@ -2,7 +2,6 @@ import { ClusterError } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity/internal'
 import { MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
 import type { ServiceCopy } from '../planner/plan-types.ts'
-import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import {
@@ -12,7 +11,7 @@ import {
   type ServiceCopyRecord,
   type ServiceRecord,
 } from '../state/parts/service-list.ts'
-import { listVolumeNodeIds, VOLUMES_GENERATION } from '../state/parts/volumes.ts'
+import { listVolumeNodeIds } from '../state/parts/volumes.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import { buildUseVolumeCommands, isVolumeLost } from './volume-details.ts'
 
@@ -62,8 +61,7 @@ export function buildAddVolumeCommands(
   copy: Pick<ServiceCopy, 'nodeId' | 'slot'>,
 ): readonly ClusterCommand[] {
   const { nodeId } = copy
-  if (!offersVolume(presence, nodeId, service) || findManagerWithOlderGeneration(state, VOLUMES_GENERATION) !== null)
-    return []
+  if (!offersVolume(presence, nodeId, service)) return []
   const added = { part: 'volumes', command: { type: 'volume-added', service: service.name, nodeId } } as const
   return [
     ...(listDataNodeIds(state, service).includes(nodeId) ? [] : [added]),

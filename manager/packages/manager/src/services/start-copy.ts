@@ -69,10 +69,7 @@ export function toCopyTaskFields(
   const { work, resolvedImage: image } =
     revisionsOf(service).find(({ number }) => number === revision) ?? service.current
   const { zone: _zone, nodeLabels: _labels, ...fields } = work
-  // A worker of release 0.3 gets only the tag, because its content trust may refuse a tag beside a digest.
-  const abilities = presence.abilitiesOf(nodeId)
-  const takesDigest = abilities?.kind === 'engine' || abilities?.engine !== undefined
-  const isKnownToNode = takesDigest && image !== undefined && (image.isLocal !== true || image.nodeId === nodeId)
+  const isKnownToNode = image !== undefined && (image.isLocal !== true || image.nodeId === nodeId)
   return { ...fields, ...(isKnownToNode ? { imageDigest: image.digest } : {}), nodeId, service: service.name, slot }
 }
 

@@ -2,21 +2,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { volumeIdsOf } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity/internal'
 import type { ServiceCopy } from '../planner/plan-types.ts'
-import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { listServiceCopies, type ServiceRecord, type ServiceRevision } from '../state/parts/service-list.ts'
-import {
-  findVolumeDetails,
-  listVolumeNodeIds,
-  VOLUME_DETAILS_GENERATION,
-  type VolumeDetails,
-} from '../state/parts/volumes.ts'
+import { findVolumeDetails, listVolumeNodeIds, type VolumeDetails } from '../state/parts/volumes.ts'
 import { hasRequiredLabels, type NodePresenceLookup } from '../tasks/node-fit.ts'
 
 type Place = Pick<ServiceCopy, 'nodeId' | 'slot'>
-
-const canStoreDetails = (state: ClusterState): boolean =>
-  findManagerWithOlderGeneration(state, VOLUME_DETAILS_GENERATION) === null
 
 /** Whether a node has data of a service by the log, and its worker reports no volume or another one. */
 export function isVolumeLost(state: ClusterState, presence: NodePresenceLookup, name: string, nodeId: string): boolean {
@@ -24,7 +15,7 @@ export function isVolumeLost(state: ClusterState, presence: NodePresenceLookup, 
   if (present === null || !listVolumeNodeIds(state.volumes, name).includes(nodeId)) return false
   const recorded = findVolumeDetails(state.volumes, name, nodeId)?.ids
   // A volume that was recorded without ids is adopted as it is, but it has to exist.
-  if (recorded === undefined) return present.length === 0 && canStoreDetails(state)
+  if (recorded === undefined) return present.length === 0
   return recorded.some((id) => !present.includes(id))
 }
 
@@ -35,7 +26,7 @@ function buildDescribeCommands(
   details: VolumeDetails,
 ): readonly ClusterCommand[] {
   const isKnown = isDeepStrictEqual(details, findVolumeDetails(state.volumes, service, nodeId))
-  if (isKnown || !canStoreDetails(state)) return []
+  if (isKnown) return []
   return [{ part: 'volumes', command: { type: 'volume-described', service, nodeId, details } }]
 }
 

@@ -14,7 +14,6 @@ import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ServiceReconciler } from '../services/service-reconciler.ts'
 import type { ManagerSettings } from '../settings/manager-settings.ts'
 import { maintainTaskKeys } from '../tasks/identities/change-task-keys.ts'
-import { reannounceEventGeneration } from './announce-again.ts'
 import type { ListenerComponents } from './listen-for-nodes.ts'
 import type { LocalManagerComponents } from './open-components.ts'
 
@@ -80,10 +79,6 @@ function listBackgroundJobs(parts: BackgroundJobComponents): readonly Background
     { name: 'conditions', run: ({ signal }) => parts.conditions.run(signal) },
     { name: 'network-keys', run: (job) => keepRotatingNetworkKeys({ store, now, sleep, isAsked }, job) },
     { name: 'task-keys', run: (job) => maintainTaskKeys({ store, engine, now, sleep, announce }, job) },
-    {
-      name: 'event-generation',
-      run: ({ signal }) => reannounceEventGeneration(store, { type: 'announce', nodeId, address }, signal),
-    },
     {
       name: 'external-revocation',
       run: ({ signal }) => revokeAtExternalCa({ store, rootSigner, sleep, announce }, signal),

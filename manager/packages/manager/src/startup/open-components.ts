@@ -71,8 +71,8 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
   const { now, sleep } = clock
   const changeAtStart = createChangeAtStart(engine, options)
   await changeAtStart(async () => {
-    // This manager may have run release 0.1 before. So it announces which generation (format version) of events it can
-    // read now. Replicas share one announcement, which has to hold for the oldest of them.
+    // This manager may have run an earlier release before. So it announces which generation (format version) of events
+    // it can read now. Replicas share one announcement, which has to hold for the oldest of them.
     const known = store.state().managers.get(nodeId)
     if (known !== undefined && (await engine.replicas?.hasOlderReplica()) !== true)
       await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])

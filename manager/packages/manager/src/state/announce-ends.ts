@@ -27,8 +27,7 @@ function listTaskEndedAnnouncements({ before, after, events }: ClusterChange): r
   const endOfGone = (task: TaskRecord): TaskEndState => {
     const reported = { ...task, ...reports.get(task.id) }
     if (hasTaskEnded(reported)) return reported
-    // A task that was removed together with its node counts as `orphaned`. Managers before release 0.3 remove tasks in
-    // that way.
+    // A log of release 0.2 removes the tasks of a removed node. They count as `orphaned`.
     return { state: nodeOf(after.membership, task.nodeId) === null ? 'orphaned' : 'remove', exitCode: null }
   }
   return diffMaps(before.tasks.byId, after.tasks.byId).flatMap(({ before: old, after: now }) => {

@@ -20,18 +20,14 @@ import { decideMembershipCommand, decideOperatorCommand } from './decide-members
 import { requiredGenerationOf } from './event-kinds.ts'
 import { followCredentials, listJobs } from './follow-credentials.ts'
 import { minNextVersionOf } from './last-restore.ts'
-import { TEMPORARY_NODES_GENERATION } from './parts/absences.ts'
-import { AUDIT_GENERATION } from './parts/audit-trail.ts'
 import { withoutDrainedNode } from './parts/drains.ts'
 import { indexEntriesOf } from './parts/grant-book.ts'
 import { withRemovedNode } from './parts/identity/identity-grants.ts'
-import { JOIN_RULES_GENERATION, withoutJoinRuleNode } from './parts/identity/join-rules.ts'
+import { withoutJoinRuleNode } from './parts/identity/join-rules.ts'
 import { withoutLabels } from './parts/labels.ts'
-import type { ListedManager } from './parts/manager-list.ts'
-import { applyTaskEventToReceipts, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
+import { applyTaskEventToReceipts } from './parts/receipt-book.ts'
 import { withoutSealedSecret } from './parts/sealed-secrets.ts'
 import { listServicesUsingSecret } from './parts/service-list.ts'
-import { TASK_HISTORY_GENERATION } from './parts/task-list.ts'
 import { tasksOnNode } from './parts/task-records.ts'
 import type { StatePart } from './state-part.ts'
 import { checkStoredSize } from './stored-size.ts'
@@ -64,12 +60,6 @@ const decideStatePart = <Part extends StatePartName>(
 ): readonly StatePartEvent<Part>[] =>
   typedStateParts[part].decide(state[part], command).map((event): StatePartEvent<Part> => ({ part, event }))
 
-/** Returns a manager that cannot read this generation (format version) of events, or null. */
-export const findManagerWithOlderGeneration = (
-  { managers }: Pick<StatesByPart, 'managers'>,
-  generation: number,
-): [string, ListedManager] | null => [...managers].find(([, { reads }]) => reads < generation) ?? null
-
 /**
  * Refuses to remove a secret that a service needs, or that is granted to nodes. Otherwise returns the event that
  * deletes the records of the nodes that have read the secret.
@@ -87,34 +77,7 @@ function decideSecretRemoval(state: ClusterState, secretId: string): readonly Cl
   return decideStatePart(state, { part: 'grants', command: { type: 'readers-forgotten', secretId } })
 }
 
-/**
- * Converts a task event for a cluster with a manager of release 0.1. That release removes the tasks of a node one by
- * one, and keeps all ended tasks.
- */
-function toFirstGenerationTaskEvents(state: ClusterState, change: ClusterEvent): readonly ClusterEvent[] {
-  if (change.part !== 'tasks') return [change]
-  if (change.event.type === 'ended-forgotten') return []
-  if (change.event.type !== 'node-forgotten') return [change]
-  const tasks = [...valuesOfMap(tasksOnNode(state.tasks, change.event.nodeId))]
-  return tasks.flatMap(({ id }): readonly ClusterEvent[] => [
-    ...decideStatePart(state, { part: 'secrets', command: { type: 'release', taskId: id } }),
-    { part: 'tasks', event: { type: 'task-removed', id } },
-  ])
-}
-
 function decideSingleCommand(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
-  // Release 0.1 cannot read receipts. If the cluster has a manager of that release, receipts are skipped, so that they
-  // cause no command to be refused.
-  if (input.part === 'receipts' && findManagerWithOlderGeneration(state, RECEIPTS_GENERATION) !== null) return []
-  // A manager of an older release may join later, and cannot read the events about absent nodes. Absences are then
-  // tracked only in memory, and absent nodes can still be removed.
-  if (input.part === 'absences' && findManagerWithOlderGeneration(state, TEMPORARY_NODES_GENERATION) !== null) return []
-  // The cleanup of join rules is skipped if a manager of an older release cannot read its events. Otherwise that
-  // manager would block the whole hourly cleanup.
-  if (input.part === 'joinRules' && input.command.type === 'forget-ended')
-    return findManagerWithOlderGeneration(state, JOIN_RULES_GENERATION) === null ? decideStatePart(state, input) : []
-  if (input.part === 'tasks' && findManagerWithOlderGeneration(state, TASK_HISTORY_GENERATION) !== null)
-    return decideStatePart(state, input).flatMap((change) => toFirstGenerationTaskEvents(state, change))
   if (input.part === 'membership') return decideMembershipCommand(state, input.command, input.now ?? 0)
   if (input.part === 'operators' && input.command.type !== 'forget') return decideOperatorCommand(state, input.command)
   if (input.part === 'joinRules' && input.command.type === 'remove') {
@@ -197,17 +160,14 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
 }
 
 /**
- * Refuses events that a manager of the cluster could not read. A manager of release 0.1 loses its state when it skips
- * an unknown event.
+ * Refuses events that a manager of the cluster could not read. That manager would stop, or ignore a field.
  *
  * @throws {@link ClusterError} `MANAGER_TOO_OLD`
  */
 function checkManagersCanReadEvents(state: ClusterState, events: readonly ClusterEvent[]): void {
-  const older = findManagerWithOlderGeneration(
-    state,
-    events.reduce((most, event) => Math.max(most, requiredGenerationOf(event)), 1),
-  )
-  if (older === null) return
+  const generation = events.reduce((most, event) => Math.max(most, requiredGenerationOf(event)), 1)
+  const older = [...state.managers].find(([, { reads }]) => reads < generation)
+  if (older === undefined) return
   const [nodeId, { address }] = older
   throw new ClusterError(
     'MANAGER_TOO_OLD',
@@ -266,7 +226,7 @@ export function decideCluster(state: ClusterState, commands: readonly ClusterCom
       for (const mark of buildValueMarks(current, command)) apply(mark)
       const newEvents = apply(command)
       for (const receipt of buildReceiptCommands(current, newEvents)) apply(receipt)
-    } else if (findManagerWithOlderGeneration(current, AUDIT_GENERATION) === null) {
+    } else {
       const { from, before } = unrecorded
       apply({ part: 'audit', command: addTargets(command.command, events.slice(from), { before, after: current }) })
       unrecorded = { from: events.length, before: current }

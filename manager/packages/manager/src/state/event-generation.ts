@@ -1,6 +1,6 @@
 /**
- * The generation (format version) of events that this release reads. Release 0.1 reads generation 1, and release 0.2
- * reads generation 2. A release increments this number once if it adds a kind of event, or a field that older managers
- * must not ignore.
+ * The generation (format version) of events that this release reads. Releases 0.6 to 0.16 read generation 6. A release
+ * increments this number once if it adds a kind of event, or a field that the last release must not ignore. Such an
+ * event names the new generation in its `EventKind`.
  */
 export const EVENT_GENERATION = 6

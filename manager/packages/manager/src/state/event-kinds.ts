@@ -23,7 +23,8 @@ function eventKindOf(change: unknown): EventKind<unknown> | null {
 export function requiredGenerationOf(change: ClusterEvent): number {
   const kind = eventKindOf(change)
   if (kind === null || kind.effect === 'snapshot-only' || !('event' in change)) return 1
-  return typeof kind.generation === 'number' ? kind.generation : kind.generation(change.event)
+  const { generation = 1 } = kind
+  return typeof generation === 'number' ? generation : generation(change.event)
 }
 
 /** Whether one of the events revokes a right or consumes it. A rollback of the log would restore that right. */

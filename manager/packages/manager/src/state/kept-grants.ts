@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto'
 import { lookUpEntry, valuesOfMap } from '@leastwise/base'
-import { findManagerWithOlderGeneration } from './cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
-import { indexEntriesOf, KEPT_GRANTS_GENERATION, type KeptGrants } from './parts/grant-book.ts'
+import { indexEntriesOf, type KeptGrants } from './parts/grant-book.ts'
 import { type JoinRuleNode, joinRuleNodeOf } from './parts/identity/join-rules.ts'
 
 // Limit: time for which a removed node's grants are kept for its successor. Beyond it: the successor gets none.
@@ -29,13 +28,10 @@ function grantsToKeep(state: ClusterState, nodeId: string, now: number): KeptGra
 
 const toCommand = (kept: KeptGrants): ClusterCommand => ({ part: 'grants', command: { type: 'grants-kept', kept } })
 
-const canKeepGrants = (state: ClusterState): boolean =>
-  findManagerWithOlderGeneration(state, KEPT_GRANTS_GENERATION) === null
-
 /** Returns the command that keeps the grants of a node that the managers remove by themselves. */
 export function buildKeepGrantsCommands(state: ClusterState, nodeId: string, now: number): readonly ClusterCommand[] {
   const kept = grantsToKeep(state, nodeId, now)
-  return kept === null || state.grants.kept.size >= MAX_KEPT_GRANTS || !canKeepGrants(state) ? [] : [toCommand(kept)]
+  return kept === null || state.grants.kept.size >= MAX_KEPT_GRANTS ? [] : [toCommand(kept)]
 }
 
 /** Returns the commands that drop the kept grants for which `isDropped` is true. */
@@ -66,11 +62,11 @@ export function planGrantsOfSuccessor(
   now: number,
 ): { readonly secretIds: readonly string[]; readonly commands: readonly ClusterCommand[] } {
   const kept = isReplaced ? grantsToKeep(state, nodeId, now) : lookUpEntry(state.grants.kept, nodeId)
-  if (kept === null || kept.owner !== ownerOf(state, successor) || kept.until <= now || !canKeepGrants(state))
+  if (kept === null || kept.owner !== ownerOf(state, successor) || kept.until <= now)
     return { secretIds: [], commands: [] }
   return { secretIds: kept.secretIds, commands: [toCommand({ ...kept, secretIds: [] })] }
 }
 
-/** Returns the commands that drop the expired grants. They wait while an older manager cannot read their events. */
+/** Returns the commands that drop the expired grants. */
 export const buildExpireKeptGrantsCommands = (state: ClusterState, now: number): readonly ClusterCommand[] =>
-  canKeepGrants(state) ? buildDropKeptGrantsCommands(state, (_, { until }) => until <= now) : []
+  buildDropKeptGrantsCommands(state, (_, { until }) => until <= now)

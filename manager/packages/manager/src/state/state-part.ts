@@ -11,10 +11,11 @@ export type EventKind<Event> =
        */
       readonly effect: 'gives' | 'takes'
       /**
-       * The generation (format version) that every manager must support before the event may be written: see
-       * `event-generation.ts`. Use a function if only some fields need a later generation.
+       * The generation (format version) that every manager must read before the event may be written: see
+       * `event-generation.ts`. Use a function if only some fields need it. Omit it for an event that every manager
+       * which may run beside this release can read.
        */
-      readonly generation: number | ((event: Event) => number)
+      readonly generation?: number | ((event: Event) => number)
     }
   /** The event is valid only in a snapshot. It is skipped if it occurs in a log entry. */
   | { readonly effect: 'snapshot-only' }

@@ -1,7 +1,7 @@
 import { valuesOfMap } from '@leastwise/base'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { decodeMark, encodeMark, isPassingMark, type Mark } from './mark-codec.ts'
-import { RESTORE_CHECKS_GENERATION, timeOfSubject } from './parts/restore-checks.ts'
+import { timeOfSubject } from './parts/restore-checks.ts'
 
 export type Marks = Pick<ClusterState, 'restoreChecks'>
 
@@ -16,18 +16,14 @@ export const listMarks = ({ restoreChecks }: Marks): readonly (Mark & { readonly
     return mark === null ? [] : { ...mark, at }
   })
 
-export const canStoreMarks = ({ managers }: Pick<ClusterState, 'managers'>): boolean =>
-  [...managers.values()].every(({ reads }) => reads >= RESTORE_CHECKS_GENERATION)
-
 /** Returns the time up to which passing marks were dropped, or 0. */
 export const pruneTimeOf = (state: Marks): number => markTimeOf(state, { kind: 'pruned' })
 
-/** Returns no command while a manager cannot read marks. */
 export function buildMarkCommands(state: ClusterState, mark: Mark, time: number): readonly ClusterCommand[] {
   // A clock that is behind must not write a mark that counts as pruned.
   const at = Math.max(time, isPassingMark(mark) ? pruneTimeOf(state) + 1 : 1)
   const command = { type: 'restore-checked', subject: encodeMark(mark), at } as const
-  return canStoreMarks(state) ? [{ part: 'restoreChecks', command }] : []
+  return [{ part: 'restoreChecks', command }]
 }
 
 /** Returns the command that drops the passing marks from before `end`, if there are any. */

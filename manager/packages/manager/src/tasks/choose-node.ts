@@ -19,6 +19,7 @@ import {
   type RequiredLabels,
   type TaskFieldsRequiringNodeAbilities,
   type TaskRequirements,
+  UNDECLARED_NODE_TEXT,
 } from './node-fit.ts'
 
 const noNodeReadyError = (wording: Wording): ClusterError => wordedError(ClusterError, 'NO_NODE_READY', wording)
@@ -160,6 +161,8 @@ export function checkRequestedNode(
       say`the node ${mention('node', nodeId)} is drained; choose another one, or end the drain with node undrain`,
     )
   const abilities = presence.abilitiesOf(nodeId)
+  if (abilities?.kind === 'undeclared')
+    throw noNodeReadyError(say`the node ${mention('node', nodeId)} ${verbatim(UNDECLARED_NODE_TEXT)}`)
   if (abilities !== null && isProgramForAgent(abilities, work))
     throw noNodeReadyError(say`the node ${mention('node', nodeId)} ${verbatim(AGENT_LIMITS_TEXT)}`)
   if (abilities !== null && lacksReaderKey(abilities, work))
@@ -170,9 +173,5 @@ export function checkRequestedNode(
     throw noNodeReadyError(say`${verbatim(DOCKER_ENGINE_LIMITS_TEXT)}; change the task, or choose another node`)
   if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs ?? work.identity) === undefined) return
   if (canNodeRunTask(abilities, work)) return
-  if (abilities.kind === 'older')
-    throw noNodeReadyError(
-      say`the node ${mention('node', nodeId)} runs a release without handlers, images, time limits and identity; update it`,
-    )
   throw noNodeReadyError(say`the node ${mention('node', nodeId)} cannot run ${verbatim(describeRequiredAbility(work))}`)
 }

@@ -1,10 +1,4 @@
-import {
-  hasAllLabels,
-  type NodeAbilities,
-  type NodeLabels,
-  OLDER_WORKER_ABILITIES,
-  UNNAMED_HANDLER,
-} from '@leastwise/contract'
+import { hasAllLabels, type NodeAbilities, type NodeLabels, UNNAMED_HANDLER } from '@leastwise/contract'
 import { type NodeRecord, nodeOf } from '@leastwise/identity/internal'
 import { checkPlace, inspectSecret, SecretsError, secretByName } from '@leastwise/secrets/internal'
 import { isBlocked } from '../nodes/approval-reason.ts'
@@ -105,9 +99,9 @@ export function taskRequirementsOf(
  */
 export function hasFieldsUnsupportedByNode({ kind }: NodeAbilities, work: TaskFieldsRequiringNodeAbilities): boolean {
   const { handler, image, secretSignal, templates, timeoutMs } = work
-  if (kind === 'worker') return false
+  if (kind !== 'engine') return kind === 'undeclared'
   if (handler !== undefined || timeoutMs !== undefined || work.identity !== undefined) return true
-  return image !== undefined && (kind === 'older' || secretSignal !== undefined || templates !== undefined)
+  return image !== undefined && (secretSignal !== undefined || templates !== undefined)
 }
 
 /**
@@ -117,18 +111,30 @@ export function hasFieldsUnsupportedByNode({ kind }: NodeAbilities, work: TaskFi
 export const DOCKER_ENGINE_LIMITS_TEXT =
   'a stock engine runs only images, without templates, secretSignal, identity and time limit'
 
+/** Completes the message that refuses a task for a node of the kind `undeclared`. */
+export const UNDECLARED_NODE_TEXT = 'does not report what it can run, and gets no task; update it'
+
+/** Stands for the abilities of a node whose manager has too many nodes to pass their abilities on. */
+export const ASSUMED_ABILITIES: NodeAbilities = {
+  kind: 'worker',
+  programs: true,
+  containers: false,
+  handlers: [],
+  maxTasks: null,
+}
+
 /** Whether the task has a command or an image, and the node is an agent. */
 export const isProgramForAgent = ({ isAgent }: NodeAbilities, work: TaskFieldsRequiringNodeAbilities): boolean =>
   isAgent === true && (work.image !== undefined || (work.handler === undefined && work.spec === undefined))
 
-/** Whether the task has a sealed secret that the node cannot open. An older node would deliver the encrypted file. */
+/** Whether the task has a sealed secret that the node cannot open. */
 export const lacksReaderKey = (
   { opensSealed }: NodeAbilities,
   { hasSealedSecret }: Pick<TaskFieldsRequiringNodeAbilities, 'hasSealedSecret'>,
 ): boolean => hasSealedSecret === true && opensSealed !== true
 
 export const READER_KEY_NEEDED_TEXT =
-  'a sealed secret needs a worker of release 0.4 or later with a reader key; start one with --reader-key-file'
+  'a sealed secret needs a worker with a reader key; start one with --reader-key-file'
 
 /**
  * Whether a node has the abilities that a task needs. A node that has no handlers yet accepts a task with only a
@@ -163,9 +169,7 @@ export function findPlacementObstacle(
   if (needs.secretRefusalAt(node) !== null) return 'secrets'
   if (node.availability !== 'active' || isDrained(state.drains, nodeId)) return 'drained'
   const isReady = presence.get(nodeId) === 'ready' && !isBlocked(state, nodeId)
-  // A ready node with unknown abilities is treated as an older worker. Managers of earlier releases do not report the
-  // abilities of their nodes.
-  const abilities = presence.abilitiesOf(nodeId) ?? (isReady ? OLDER_WORKER_ABILITIES : null)
+  const abilities = presence.abilitiesOf(nodeId) ?? (isReady ? ASSUMED_ABILITIES : null)
   if (abilities !== null && (abilities.kind === 'engine' || !canNodeRunTask(abilities, needs))) return 'unable'
   if (!isReady) return 'away'
   if (needs.image !== undefined && abilities?.engine?.isDown === true) return 'engine'

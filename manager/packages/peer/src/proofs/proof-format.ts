@@ -47,11 +47,11 @@ export interface ProofClaims {
   readonly iat: number
   /** The SHA-256 of the query. A digest keeps the header small. */
   readonly qsh: string
-  /** The SHA-256 of the canonical query. Release 0.3 neither sends nor reads it. */
+  /** The SHA-256 of the canonical query. It is missing if there is no query. */
   readonly qph: string | undefined
   /** The SHA-256 of the body; missing if the proof is valid with any body. */
   readonly bsh: string | undefined
-  /** When the proof was made, by the clocks of single verifiers. Releases before 0.5 neither send nor read it. */
+  /** When the proof was made, by the clocks of single verifiers. */
   readonly tks?: readonly TicketDate[] | undefined
 }
 

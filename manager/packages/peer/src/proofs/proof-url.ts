@@ -19,10 +19,7 @@ function normalizeCharacter(found: string): string {
   return UNRESERVED_CHARACTER_PATTERN.test(character) ? character : found.toUpperCase()
 }
 
-/**
- * Normalizes the percent-encoding (RFC 3986, section 6.2.2). The claims `htu` and `qsh` have this form. It must not
- * change, because a verifier of release 0.3 compares exactly this form.
- */
+/** Normalizes the percent-encoding (RFC 3986, section 6.2.2). The claims `htu` and `qsh` have this form. */
 export const normalizeEncoding = (text: string): string => text.replace(CHARACTERS_TO_NORMALIZE, normalizeCharacter)
 
 /** Splits a request target at its first question mark. */

@@ -2,7 +2,7 @@ import { ClusterError } from '@leastwise/contract'
 import type { IncomingRequest } from './incoming-request.ts'
 import { EMPTY_CONTENT_DIGEST, hashContent, type ProofClaims } from './proof-format.ts'
 import type { PeerOfOptions } from './proof-types.ts'
-import { normalizeEncoding, splitTarget, toCanonicalPath, toCanonicalQuery } from './proof-url.ts'
+import { splitTarget, toCanonicalPath, toCanonicalQuery } from './proof-url.ts'
 import type { VerifiedSigner } from './proven-signers.ts'
 
 // Limit: bytes of a body that `peerOf` reads. Allowed: `DEFAULT_MAX_BODY_BYTES` unless set.
@@ -25,14 +25,9 @@ export interface AcceptedRequest {
 const proofMismatchError = (problem: string): ClusterError =>
   new ClusterError('PROOF_MISMATCH', `the proof is for ${problem}`)
 
-function matchesQuery({ qsh, qph }: ProofClaims, query: string): boolean {
-  const canonical = toCanonicalQuery(query)
-  if (hashContent(canonical) === (qph ?? qsh)) return true
-  // A proof of release 0.3 has only `qsh`. Its normal form turns `%%32%36` into `%26`, which has another meaning. So
-  // that form counts only if it keeps the meaning.
-  const normal = normalizeEncoding(query)
-  return qph === undefined && hashContent(normal) === qsh && toCanonicalQuery(normal) === canonical
-}
+/** A proof for a request without a query has only `qsh`. */
+const matchesQuery = ({ qsh, qph }: ProofClaims, query: string): boolean =>
+  hashContent(toCanonicalQuery(query)) === (qph ?? qsh)
 
 /**
  * Checks that a proof names the method and the URL of a request.

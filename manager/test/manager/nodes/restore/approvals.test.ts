@@ -6,7 +6,7 @@ import { toWaitingRequest } from '../../../../packages/manager/src/nodes/restore
 import { createWaitingHandlers } from '../../../../packages/manager/src/operations/waiting-operations.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/manager/src/state/cluster-state.ts'
 import { createPresenceTracker } from '../../../../packages/manager/src/state/presence-tracker.ts'
-import { apply, createLogScene, DAY_MS, NOW, withOlderManager } from './log-scene.ts'
+import { apply, createLogScene, DAY_MS, NOW } from './log-scene.ts'
 
 const { ca, other, state: founded } = await createLogScene()
 
@@ -57,9 +57,8 @@ describe('the approval of a waiting node', () => {
   })
 })
 
-it('replicas do not pin their key while one of them cannot store the pin', async () => {
+it('replicas pin their key in the log', async () => {
   const privateKey = exportPrivateKey(createNodeKey())
   const keys = { identity: () => ({ privateKey }), shared: {} } as never
-  await expect(pinKey(keys, storeOf(withOlderManager(founded)))).rejects.toThrowCode('MANAGER_TOO_OLD')
   expect(await pinKey(keys, storeOf(founded))).toMatch(/^[\da-f]{64}$/)
 })

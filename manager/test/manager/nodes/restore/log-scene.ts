@@ -36,13 +36,6 @@ export const evictMember = ({ nodeId }: Pick<TestNode, 'nodeId'>): ClusterComman
   command: { type: 'evict', nodeId, reason: 'stolen', now: NOW, until: NOW + DAY_MS, mayBeUnknown: true },
 })
 
-/** Adds a manager of release 0.4, which cannot read marks. */
-export const withOlderManager = (state: ClusterState): ClusterState =>
-  evolveCluster(state, {
-    part: 'managers',
-    event: { type: 'manager-announced', nodeId: 'old', address: 'old:1', reads: 4 },
-  })
-
 /** The log of a cluster that was founded an hour ago, with a manager and two workers. */
 export async function createLogScene(lifetimeMs = 30 * DAY_MS) {
   const ca = await testCluster({ now: NOW - 3_600_000 })

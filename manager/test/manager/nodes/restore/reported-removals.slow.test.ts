@@ -35,7 +35,7 @@ import { createPresenceTracker } from '../../../../packages/manager/src/state/pr
 import { buildReportMarks, suspensionTimeOf } from '../../../../packages/manager/src/state/restore-marks.ts'
 import { buildMarkCommands, listMarks, markTimeOf } from '../../../../packages/manager/src/state/stored-marks.ts'
 import { MAX_STORED_BYTES } from '../../../../packages/manager/src/state/stored-size.ts'
-import { apply, createLogScene, DAY_MS, evictCertificate, evictMember, NOW, withOlderManager } from './log-scene.ts'
+import { apply, createLogScene, DAY_MS, evictCertificate, evictMember, NOW } from './log-scene.ts'
 
 const { ca, clusterId, manager, worker, other, state: founded } = await createLogScene()
 const unrecorded = await ca.issue({ role: 'manager', nodeId: testNodeId(9) })
@@ -160,7 +160,6 @@ describe('a stored report', () => {
       false,
       true,
     ])
-    expect(mayStoreReport(withOlderManager(restored), worker.nodeId)).toBe(false)
   })
 })
 

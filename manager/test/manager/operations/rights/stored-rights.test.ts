@@ -14,7 +14,7 @@ import {
   evolveCluster,
   snapshotEventsOf,
 } from '../../../../packages/manager/src/state/cluster-decider.ts'
-import { decodeEvents, requiredGenerationOf } from '../../../../packages/manager/src/state/event-kinds.ts'
+import { decodeEvents } from '../../../../packages/manager/src/state/event-kinds.ts'
 import { followCredentials } from '../../../../packages/manager/src/state/follow-credentials.ts'
 import { listAuditRecords } from '../../../../packages/manager/src/state/parts/audit-trail.ts'
 import { rightsOfRule } from '../../../../packages/manager/src/state/parts/identity/join-rules.ts'
@@ -52,16 +52,6 @@ describe('stored rights and makers', () => {
       true,
     ])
   })
-
-  it('are refused beside a manager of release 0.4, where a caller with all rights gets no record', () => {
-    expect(new Set(events.filter(({ part }) => part !== 'operators').map(requiredGenerationOf))).toEqual(new Set([5]))
-    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 4 } as const
-    const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
-    const record = (limit: { zone?: string }) =>
-      decideCluster(mixed, planMakerRecord({ by: { kind: 'program', name: 'user' }, ...limit }, 'token', 't1')(mixed))
-    expect(record({})).toEqual([])
-    expect(() => record({ zone: 'api' })).toThrowCode('MANAGER_TOO_OLD')
-  })
 })
 
 describe('stored owners and limits of release 0.6', () => {
@@ -87,11 +77,6 @@ describe('stored owners and limits of release 0.6', () => {
       ['n1'],
     ])
     expect([...listAuditRecords(state.audit)]).toMatchObject([{ zone: 'api', by: { run: '88' } }])
-  })
-
-  it('need a new generation only for the two limits', () => {
-    const newer = written.filter((event) => requiredGenerationOf(event) > 5)
-    expect(newer.map(({ part }) => part)).toEqual(['rights', 'rights', 'joinRules'])
   })
 })
 

@@ -1,9 +1,9 @@
-import { ClusterError, keyFingerprint, type UnpinningAnswer } from '@leastwise/contract'
+import { keyFingerprint, type UnpinningAnswer } from '@leastwise/contract'
 import { type LocalSigner, openSigner } from '@leastwise/identity/node/internal'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { ClusterStore } from '../../state/store.ts'
-import { buildMarkCommands, canStoreMarks, markTimeOf } from '../../state/stored-marks.ts'
+import { buildMarkCommands, markTimeOf } from '../../state/stored-marks.ts'
 
 /** The name of the key file entry that marks the manager's key as pinned. */
 const PINNED_KEY_ENTRY_NAME = 'pinned-key'
@@ -52,12 +52,6 @@ export const pinnedKeyReplacedFieldOf = (keys: Keys, state: ClusterState): Unpin
  */
 export async function pinKey(keys: ManagerKeys, store: Pick<ClusterStore, 'commit'>): Promise<string> {
   const fingerprint = keyFingerprint(openSigner(keys.identity().privateKey).publicKey)
-  await store.commit((state) => {
-    if (keys.shared !== undefined && !canStoreMarks(state))
-      throw new ClusterError('MANAGER_TOO_OLD', 'a replica runs an older release, which cannot store a pin; update it')
-    return buildPinMarks(state, fingerprint)
-  })
-  // Release 0.6 reads only the key file.
-  if (keys.shared === undefined) await keys.saveCompanion(PINNED_KEY_ENTRY_NAME, Buffer.from(fingerprint, 'hex'))
+  await store.commit((state) => buildPinMarks(state, fingerprint))
   return fingerprint
 }

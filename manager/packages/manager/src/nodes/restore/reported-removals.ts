@@ -12,7 +12,7 @@ import {
   reportTimeOf,
   suspensionTimeOf,
 } from '../../state/restore-marks.ts'
-import { canStoreMarks, listMarks, pruneTimeOf } from '../../state/stored-marks.ts'
+import { listMarks, pruneTimeOf } from '../../state/stored-marks.ts'
 import { buildSuspensionCommands, isSuspended } from '../approval-reason.ts'
 import { isKnownId, isUnremoved, type RemovalReport } from './judge-lists.ts'
 import { buildReusedTokenCommands, withSuspensionRecord } from './suspension.ts'
@@ -26,7 +26,7 @@ const mayRemove = (state: ClusterState, id: string): boolean =>
   nodeOf(state.membership, id)?.role === 'worker' || !isKnownId(state, id)
 
 export const mayStoreReport = (state: ClusterState, id: string): boolean =>
-  canStoreMarks(state) && (isKnownId(state, id) || state.restoreChecks.size < MAX_MARKS)
+  isKnownId(state, id) || state.restoreChecks.size < MAX_MARKS
 
 /** Returns what a report still changes in this state. It acts once, so that it does not undo an operator's approval. */
 export function remainingActionOf(state: ClusterState, report: RemovalReport, now: number) {

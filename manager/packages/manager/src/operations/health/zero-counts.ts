@@ -4,7 +4,6 @@ import type { ManagerEvent, Warning } from '@leastwise/contract'
 
 export const NO_WARNINGS: Readonly<Record<Warning['kind'], 0>> = {
   'audit-overflowing': 0,
-  'audit-paused': 0,
   'backup-outdated': 0,
   'certificates-ending': 0,
   'connections-high': 0,

@@ -2,11 +2,10 @@ import { valuesOfMap } from '@leastwise/base'
 import type { OperatorRemoval } from '@leastwise/contract'
 import { listOperators, nodeOf, type OperatorRecord, operatorWithId } from '@leastwise/identity/internal'
 import { listTokens } from '@leastwise/tokens/internal'
-import { findManagerWithOlderGeneration } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { countJoinRuleNodes } from '../../state/parts/identity/join-rules.ts'
 import { isCertificateRevoked, type MakerRecord, makerOf } from '../../state/parts/identity/makers.ts'
-import { jobOf, RIGHTS_GENERATION, rightsOf } from '../../state/parts/identity/rights.ts'
+import { jobOf, rightsOf } from '../../state/parts/identity/rights.ts'
 import type { Caller } from '../caller-check.ts'
 
 type Credential = OperatorRemoval['credentials'][number]
@@ -34,8 +33,6 @@ export function planMakerRecord(
   const { zone } = caller
   const own = caller.by.kind === 'operator' ? [caller.by.id] : []
   return (state) => {
-    // Operators with all rights must keep working beside an older manager. For a zone, the record is a guard.
-    if (zone === undefined && findManagerWithOlderGeneration(state, RIGHTS_GENERATION) !== null) return []
     // A rule that is replaced keeps its earlier makers.
     const earlier = [findMakerOfCaller(state, caller), makerOf(state.makers, kind, id)].filter((one) => one !== null)
     const ids = new Set([...own, ...earlier.flatMap((one) => one.operatorIds)])

@@ -38,16 +38,6 @@ export type AbsenceEvent =
   | { readonly type: 'absence-ended'; readonly nodeId: string }
   | { readonly type: 'time-passed'; readonly past: number }
 
-/** The first generation (format version) of events that supports temporary nodes. */
-export const TEMPORARY_NODES_GENERATION = 3
-
-/**
- * Returns the event generation that a token or a join requires. An older manager would ignore `removeAfterMs`, and
- * would never remove the node.
- */
-export const requiredEventGenerationOfJoin = ({ removeAfterMs }: { readonly removeAfterMs?: number }): number =>
-  removeAfterMs === undefined ? 1 : TEMPORARY_NODES_GENERATION
-
 export const absenceOf = ({ nodes }: Absences, nodeId: string): Absence | null => lookUpEntry(nodes, nodeId)
 
 export const absencesStatePart: StatePart<Absences, AbsenceCommand, AbsenceEvent> = {
@@ -90,8 +80,8 @@ export const absencesStatePart: StatePart<Absences, AbsenceCommand, AbsenceEvent
   },
 
   kinds: {
-    'absences-noted': { effect: 'gives', generation: TEMPORARY_NODES_GENERATION },
-    'absence-ended': { effect: 'gives', generation: TEMPORARY_NODES_GENERATION },
-    'time-passed': { effect: 'gives', generation: TEMPORARY_NODES_GENERATION },
+    'absences-noted': { effect: 'gives' },
+    'absence-ended': { effect: 'gives' },
+    'time-passed': { effect: 'gives' },
   },
 }

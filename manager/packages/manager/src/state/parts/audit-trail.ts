@@ -47,8 +47,6 @@ export type AuditEvent =
   | { readonly type: 'change-recorded'; readonly record: Omit<StoredRecord, 'number'> }
   | { readonly type: 'audit-kept'; readonly trail: AuditTrail }
 
-export const AUDIT_GENERATION = 5
-
 // Limit: records that are kept. Beyond it: the oldest 250 are forgotten.
 export const MAX_AUDIT_RECORDS = 100_000
 // Limit: JSON of all kept records. Allowed: `MAX_AUDIT_CHARS` characters. Beyond it: the oldest ones are forgotten.
@@ -218,7 +216,7 @@ export const auditStatePart: StatePart<AuditTrail, AuditCommand, AuditEvent> = {
   },
 
   kinds: {
-    'change-recorded': { effect: 'gives', generation: AUDIT_GENERATION },
+    'change-recorded': { effect: 'gives' },
     'audit-kept': { effect: 'snapshot-only' },
   },
 }

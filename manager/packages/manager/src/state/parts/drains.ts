@@ -48,7 +48,7 @@ export const drainsStatePart: StatePart<DrainedNodeIds, DrainCommand, DrainEvent
   },
 
   kinds: {
-    'node-drained': { effect: 'gives', generation: 3 },
-    'node-undrained': { effect: 'gives', generation: 3 },
+    'node-drained': { effect: 'gives' },
+    'node-undrained': { effect: 'gives' },
   },
 }

@@ -35,9 +35,6 @@ export interface KeptGrants {
   readonly until: number
 }
 
-/** The first generation whose managers know `grants-kept`. */
-export const KEPT_GRANTS_GENERATION = 5
-
 /** A map whose entries are found by two keys. */
 export type TwoLevelIndex<Entry> = ImmutableMap<ImmutableMap<Entry>>
 

@@ -15,7 +15,6 @@ import {
   granteesOf,
   indexEntriesOf,
   isNodeStillReadingSecret,
-  KEPT_GRANTS_GENERATION,
   type NodeReaderRecord,
   type SecretGrant,
   type TwoLevelIndex,
@@ -187,14 +186,12 @@ export const grantsStatePart: StatePart<
   },
 
   kinds: {
-    'secret-granted': { effect: 'gives', generation: 3 },
-    'reader-noted': { effect: 'gives', generation: 3 },
-    'grants-kept': { effect: 'takes', generation: KEPT_GRANTS_GENERATION },
-    // The next three events require only generation (format version) 1, so that an older manager that joins later
-    // cannot block them. They occur only after a grant, which already requires generation 3.
-    'secret-revoked': { effect: 'takes', generation: 1 },
-    'readers-forgotten': { effect: 'gives', generation: 1 },
-    'grantee-forgotten': { effect: 'takes', generation: 1 },
+    'secret-granted': { effect: 'gives' },
+    'reader-noted': { effect: 'gives' },
+    'grants-kept': { effect: 'takes' },
+    'secret-revoked': { effect: 'takes' },
+    'readers-forgotten': { effect: 'gives' },
+    'grantee-forgotten': { effect: 'takes' },
   },
 
   sizeChange(book, event) {

@@ -69,10 +69,8 @@ export const appStatesStatePart: StatePart<AppStates, AppStateCommand, AppStateE
   },
 
   kinds: {
-    // The effect of an application's event is unknown here, so the event is treated as if it revoked a right. An event
-    // with a `version` field requires generation (format version) 3. Release 0.2 would apply the event to a decider
-    // (state machine) of any version, and would drop the field in the next snapshot.
-    'host-recorded': { effect: 'takes', generation: ({ version }) => (version === undefined ? 2 : 3) },
+    // The effect of an application's event is unknown here, so the event is treated as if it revoked a right.
+    'host-recorded': { effect: 'takes' },
     'host-kept': { effect: 'snapshot-only' },
   },
 }

@@ -159,10 +159,10 @@ export const issuersStatePart: StatePart<IssuersByManagerId, IssuerCommand, Issu
   },
 
   kinds: {
-    'intermediate-requested': { effect: 'gives', generation: 1 },
-    'intermediate-recorded': { effect: 'gives', generation: 1 },
-    'issuer-forgotten': { effect: 'takes', generation: 1 },
-    'intermediates-ended': { effect: 'gives', generation: 1 },
+    'intermediate-requested': { effect: 'gives' },
+    'intermediate-recorded': { effect: 'gives' },
+    'issuer-forgotten': { effect: 'takes' },
+    'intermediates-ended': { effect: 'gives' },
   },
 }
 

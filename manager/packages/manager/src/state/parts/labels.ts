@@ -7,7 +7,7 @@ import {
   withEntry,
   withoutEntry,
 } from '@leastwise/base'
-import { NO_LABELS, NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
+import { NO_LABELS, type NodeLabels } from '@leastwise/contract'
 import type { StatePart } from '../state-part.ts'
 
 /** Sets all labels of a node, or the labels that a join token gives to its nodes. */
@@ -73,5 +73,5 @@ export const labelsStatePart: StatePart<Labels, LabelsSet, LabelsSet> = {
     retirement: { unaffected: 'Labels do not depend on the manager that set them.' },
   },
 
-  kinds: { 'labels-set': { effect: 'takes', generation: NODE_LABELS_GENERATION } },
+  kinds: { 'labels-set': { effect: 'takes' } },
 }

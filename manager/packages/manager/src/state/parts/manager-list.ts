@@ -1,4 +1,4 @@
-import { ClusterError, isUrl } from '@leastwise/contract'
+import { ClusterError } from '@leastwise/contract'
 import { EVENT_GENERATION } from '../event-generation.ts'
 import type { StatePart } from '../state-part.ts'
 
@@ -7,14 +7,11 @@ export interface ListedManager {
   /** The address at which nodes can reach the manager. */
   readonly address: string
   /**
-   * The generation (format version) of events that the manager can read. Release 0.1 omits this field, and reads
-   * generation 1.
+   * The generation (format version) of events that the manager can read. An entry that release 0.1 has stored lacks
+   * it, and counts as generation 1 until its manager starts.
    */
   readonly reads: number
-  /**
-   * The ids of the keys that were in the log when the manager switched autolock on. Managers before release 0.4 ignore
-   * this field.
-   */
+  /** The ids of the keys that were in the log when the manager switched autolock on. */
   readonly unlockedKeyIds?: readonly string[]
 }
 
@@ -26,11 +23,6 @@ export type ManagerListCommand =
       readonly type: 'announce'
       readonly nodeId: string
       readonly address: string
-      /**
-       * If true, the manager's entry is written to the log even if it is unchanged. Another manager may have loaded the
-       * entry from a snapshot of release 0.1, in which the field `reads` is missing.
-       */
-      readonly again?: boolean
       /** If true, a listed manager keeps its generation, because older replicas may share its entry. */
       readonly keepsGeneration?: boolean
     }
@@ -51,21 +43,6 @@ export type ManagerListEvent =
 // Limit: managers. Beyond it: `TOO_MANY_MANAGERS`.
 export const MAX_MANAGERS = 64
 
-/**
- * The first event generation (format version) that supports manager URLs. Managers of this generation do not send a URL
- * to a node that cannot parse URLs.
- */
-const MANAGER_URL_GENERATION = 3
-
-function checkManagersSupportUrls(managers: ManagersById, announcing: string): void {
-  for (const [nodeId, { address, reads }] of managers)
-    if (nodeId !== announcing && reads < MANAGER_URL_GENERATION)
-      throw new ClusterError(
-        'MANAGER_TOO_OLD',
-        `the manager ${nodeId} at ${address} runs an older release, which does not know URLs; update it, or give this manager the option listen`,
-      )
-}
-
 /** The managers of the cluster and their addresses. */
 export const managersStatePart: StatePart<ManagersById, ManagerListCommand, ManagerListEvent> = {
   initial: new Map<string, ListedManager>(),
@@ -73,14 +50,13 @@ export const managersStatePart: StatePart<ManagersById, ManagerListCommand, Mana
   decide(managers: ManagersById, command: ManagerListCommand): readonly ManagerListEvent[] {
     switch (command.type) {
       case 'announce': {
-        const { nodeId, address, again = false } = command
+        const { nodeId, address } = command
         const before = managers.get(nodeId)
         const reads =
           command.keepsGeneration === true ? Math.min(before?.reads ?? Infinity, EVENT_GENERATION) : EVENT_GENERATION
-        if (before?.address === address && before.reads === reads && !again) return []
+        if (before?.address === address && before.reads === reads) return []
         if (before === undefined && managers.size >= MAX_MANAGERS)
           throw new ClusterError('TOO_MANY_MANAGERS', `a cluster has at most ${MAX_MANAGERS} managers; remove one`)
-        if (isUrl(address) && before?.address !== address) checkManagersSupportUrls(managers, nodeId)
         return [{ type: 'manager-announced', nodeId, ...before, address, reads }]
       }
       case 'note-unlocked-keys': {
@@ -116,7 +92,7 @@ export const managersStatePart: StatePart<ManagersById, ManagerListCommand, Mana
   },
 
   kinds: {
-    'manager-announced': { effect: 'gives', generation: 1 },
-    'manager-withdrawn': { effect: 'takes', generation: 1 },
+    'manager-announced': { effect: 'gives' },
+    'manager-withdrawn': { effect: 'takes' },
   },
 }

@@ -26,5 +26,5 @@ export const publicationStatePart: StatePart<StoredPublication, PublicationStore
   },
 
   // A publication may revoke work or a reader key.
-  kinds: { 'publication-stored': { effect: 'takes', generation: 5 } },
+  kinds: { 'publication-stored': { effect: 'takes' } },
 }

@@ -35,6 +35,6 @@ export const replicaIdentityStatePart: StatePart<ReplicaIdentity | null, Replica
     },
 
     kinds: {
-      'replica-identity-set': { effect: 'gives', generation: 3 },
+      'replica-identity-set': { effect: 'gives' },
     },
   }

@@ -18,7 +18,6 @@ export interface RestoreCheck {
 
 export type RestoreChecks = ImmutableMap<RestoreCheck>
 
-export const RESTORE_CHECKS_GENERATION = 5
 const PRUNED_SUBJECT = encodeMark({ kind: 'pruned' })
 
 const MIN_CHECK_BYTES = 192
@@ -54,7 +53,7 @@ export const restoreChecksStatePart: StatePart<RestoreChecks, RestoreCheck, Rest
     restore: { unaffected: 'A check counts only if it is later than the last restore. `planRestore` adds the marks.' },
     retirement: { unaffected: 'Checks do not depend on the manager that made them.' },
   },
-  kinds: { 'restore-checked': { effect: 'gives', generation: RESTORE_CHECKS_GENERATION } },
+  kinds: { 'restore-checked': { effect: 'gives' } },
   sizeChange: (checks, event) =>
     listPrunedBy(checks, event).reduce(
       (sum, one) => sum - sizeOf(one),

@@ -101,5 +101,5 @@ export const sealedStatePart: StatePart<
     retirement: { unaffected: 'A manager cannot read a sealed value.' },
   },
 
-  kinds: { 'secret-sealed': { effect: 'gives', generation: 4 } },
+  kinds: { 'secret-sealed': { effect: 'gives' } },
 }

@@ -111,23 +111,15 @@ export const secretsStatePart: StatePart<
   },
 
   kinds: {
-    // Release 0.1 ignores `services` and `zones`, and would give the secret to any task.
-    'secret-created': {
-      effect: 'gives',
-      generation: ({ services, zones }) => (services === undefined && zones === undefined ? 1 : 2),
-    },
-    'secret-labelled': { effect: 'gives', generation: 1 },
-    'value-updated': { effect: 'takes', generation: 2 },
-    'value-switched': { effect: 'gives', generation: 2 },
-    'version-retired': { effect: 'takes', generation: 2 },
+    'secret-created': { effect: 'gives' },
+    'secret-labelled': { effect: 'gives' },
+    'value-updated': { effect: 'takes' },
+    'value-switched': { effect: 'gives' },
+    'version-retired': { effect: 'takes' },
     'secret-restored': { effect: 'snapshot-only' },
-    'secret-removed': { effect: 'takes', generation: 1 },
-    // Release 0.1 would give the task the current value, not the pinned version.
-    'task-granted': {
-      effect: 'gives',
-      generation: ({ references }) => (references.some(({ version }) => version !== undefined) ? 2 : 1),
-    },
-    'task-released': { effect: 'gives', generation: 1 },
+    'secret-removed': { effect: 'takes' },
+    'task-granted': { effect: 'gives' },
+    'task-released': { effect: 'gives' },
   },
   sizeChange: storedSizeDelta,
 }

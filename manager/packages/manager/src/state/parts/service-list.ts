@@ -1,5 +1,5 @@
 import { emptyImmutableMap, lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '@leastwise/base'
-import { ClusterError, NODE_LABELS_GENERATION } from '@leastwise/contract'
+import { ClusterError } from '@leastwise/contract'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
 import { say, type Wording, withWhy } from '../wording/wording.ts'
@@ -44,8 +44,6 @@ export type ServiceEvent =
    */
   | { readonly type: 'pause-chosen'; readonly name: string }
 
-const SERVICES_GENERATION = 3
-const PAUSE_GENERATION = 6
 /**
  * The bytes that are reserved in a snapshot for a service's numeric fields and update state, and for each copy of the
  * service.
@@ -213,15 +211,12 @@ export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEv
   },
 
   kinds: {
-    'service-set': {
-      effect: 'takes',
-      generation: ({ service }) => (service.current.work.nodeLabels ? NODE_LABELS_GENERATION : SERVICES_GENERATION),
-    },
-    'pause-chosen': { effect: 'takes', generation: PAUSE_GENERATION },
-    'service-removed': { effect: 'takes', generation: SERVICES_GENERATION },
-    'update-set': { effect: 'gives', generation: SERVICES_GENERATION },
-    'copy-set': { effect: 'gives', generation: SERVICES_GENERATION },
-    'copy-removed': { effect: 'gives', generation: SERVICES_GENERATION },
+    'service-set': { effect: 'takes' },
+    'pause-chosen': { effect: 'takes' },
+    'service-removed': { effect: 'takes' },
+    'update-set': { effect: 'gives' },
+    'copy-set': { effect: 'gives' },
+    'copy-removed': { effect: 'gives' },
     'service-kept': { effect: 'snapshot-only' },
   },
 

@@ -31,21 +31,6 @@ export * from './task-records.ts'
 /** The number of ended tasks that are kept, unless the operator sets another number. */
 const DEFAULT_TASK_HISTORY_LIMIT = 10_000
 
-/** Release 0.1 ignores these fields of a task, and would start the task with incomplete settings. */
-const FIELDS_OF_GENERATION_2 = ['env', 'secretSignal', 'service', 'spec', 'templates'] as const
-/** The first generation (format version) of events that removes several tasks at once, and limits the task history. */
-export const TASK_HISTORY_GENERATION = 2
-
-/** The task fields that require generation (format version) 3, because release 0.2 ignores them. */
-const FIELDS_OF_GENERATION_3 = ['handler', 'identity', 'image', 'key', 'slot', 'timeoutMs'] as const
-
-function generationOfTask(task: TaskRecord): number {
-  // Release 0.3 would run a task that is only to be prepared.
-  if (task.isPreparation === true) return 4
-  if (FIELDS_OF_GENERATION_3.some((name) => task[name] !== undefined)) return 3
-  return FIELDS_OF_GENERATION_2.some((name) => task[name] !== undefined) ? 2 : 1
-}
-
 /**
  * The space that is reserved for each task in a snapshot. The space covers the fields that the node reports, with the
  * longest possible message, the overhead of the task's events, and `lastSequence`.
@@ -237,13 +222,13 @@ export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
   },
 
   kinds: {
-    'task-created': { effect: 'gives', generation: ({ task }) => generationOfTask(task) },
-    'task-reported': { effect: 'gives', generation: 1 },
-    'task-removed': { effect: 'takes', generation: 1 },
-    'task-unwanted': { effect: 'takes', generation: 3 },
-    'node-forgotten': { effect: 'takes', generation: TASK_HISTORY_GENERATION },
-    'ended-forgotten': { effect: 'gives', generation: TASK_HISTORY_GENERATION },
-    'history-set': { effect: 'gives', generation: TASK_HISTORY_GENERATION },
+    'task-created': { effect: 'gives' },
+    'task-reported': { effect: 'gives' },
+    'task-removed': { effect: 'takes' },
+    'task-unwanted': { effect: 'takes' },
+    'node-forgotten': { effect: 'takes' },
+    'ended-forgotten': { effect: 'gives' },
+    'history-set': { effect: 'gives' },
     'past-identity-kept': { effect: 'snapshot-only' },
   },
 

@@ -9,7 +9,6 @@ import {
 import { describeReachOfNewWorker } from '../reach.ts'
 import type { StatePart } from '../state-part.ts'
 import { say, verbatim, type Wording, withWhy } from '../wording/wording.ts'
-import { requiredEventGenerationOfJoin } from './absences.ts'
 
 /** Makes all current join tokens expire at `endsAt`. A token that expires earlier is unchanged. */
 export interface RetireTokensCommand {
@@ -77,10 +76,10 @@ export const tokensStatePart: StatePart<
   },
 
   kinds: {
-    'token-minted': { effect: 'gives', generation: requiredEventGenerationOfJoin },
-    'token-redeemed': { effect: 'takes', generation: 1 },
-    'token-revoked': { effect: 'takes', generation: 1 },
-    'tokens-retired': { effect: 'takes', generation: 1 },
-    'tokens-pruned': { effect: 'gives', generation: 1 },
+    'token-minted': { effect: 'gives' },
+    'token-redeemed': { effect: 'takes' },
+    'token-revoked': { effect: 'takes' },
+    'tokens-retired': { effect: 'takes' },
+    'tokens-pruned': { effect: 'gives' },
   },
 }

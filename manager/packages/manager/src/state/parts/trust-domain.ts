@@ -47,7 +47,7 @@ export const trustDomainStatePart: StatePart<ClusterTrustDomain, TrustDomainComm
   },
 
   kinds: {
-    'trust-domain-set': { effect: 'gives', generation: 1 },
+    'trust-domain-set': { effect: 'gives' },
   },
 }
 

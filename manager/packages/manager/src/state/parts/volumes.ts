@@ -46,8 +46,6 @@ export type VolumeEvent =
     }
   | { readonly type: 'volume-forgotten'; readonly service: string; readonly nodeId: string }
 
-export const VOLUMES_GENERATION = 4
-export const VOLUME_DETAILS_GENERATION = 5
 /** The most bytes that one event takes in a snapshot, without its details. */
 const VOLUME_SIZE_BYTES = 256
 
@@ -124,9 +122,9 @@ export const volumesStatePart: StatePart<VolumeList, VolumeEvent, VolumeEvent> =
 
   kinds: {
     // Without this event, a service could start empty on another node.
-    'volume-added': { effect: 'takes', generation: VOLUMES_GENERATION },
-    'volume-described': { effect: 'gives', generation: VOLUME_DETAILS_GENERATION },
-    'volume-forgotten': { effect: 'gives', generation: VOLUMES_GENERATION },
+    'volume-added': { effect: 'takes' },
+    'volume-described': { effect: 'gives' },
+    'volume-forgotten': { effect: 'gives' },
   },
 
   sizeChange(volumes, event) {

@@ -10,23 +10,21 @@ export interface PresenceStatement {
   readonly managerId: string
   readonly nodes: readonly string[]
   /**
-   * The nodes' host names, in the same order. Earlier releases omit them, and so does a manager with too many nodes for
-   * the size limit.
+   * The nodes' host names, in the same order. A manager omits them if it has too many nodes for the size limit.
    */
   readonly hosts?: readonly string[]
   /**
-   * What the nodes can run. Earlier releases omit this field. A manager also omits it if the statement is too large
-   * even without `hosts`.
+   * What the nodes can run. A manager omits it if the statement is too large even without `hosts`.
    */
   readonly abilities?: GroupedNodeAbilities
   /** The time of the statement, in epoch milliseconds. A later statement replaces an earlier one. */
   readonly at: number
   /**
    * A unique name of the sending process, which begins with a timestamp. If two processes use the same manager
-   * identity, the name of the older process sorts first. Earlier releases omit this field.
+   * identity, the name of the older process sorts first.
    */
   readonly holder?: string
-  /** The manager's version. Releases before 0.3 omit this field. */
+  /** The manager's version. */
   readonly version?: string
   /** What nodes have reported after a restore. It is omitted together with `hosts`. */
   readonly fleet?: FleetReport

@@ -88,7 +88,7 @@ const pendingKeyCreations = new WeakMap<TaskKeyDependencies['engine'], Promise<T
 /**
  * Returns the keys that sign task identities, and creates the keys if they do not exist.
  *
- * @throws ClusterError `IDENTITY_NOT_CONFIGURED`, `TASK_KEYS_WITHDRAWN`, `MANAGER_TOO_OLD`
+ * @throws ClusterError `IDENTITY_NOT_CONFIGURED`, `TASK_KEYS_WITHDRAWN`
  */
 export async function ensureTaskKeys(parts: TaskKeyDependencies): Promise<TaskKeyRing> {
   const { store, engine } = parts

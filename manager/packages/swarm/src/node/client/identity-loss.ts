@@ -50,7 +50,7 @@ function isOlderThanHeld(
  * Asks a manager about an identity. The manager reads its log to the end before it answers.
  *
  * @param link - A connection without a client certificate.
- * @throws the error of a call. A manager before release 0.4 does not have the first call.
+ * @throws the error of a call. Docker's managers do not have the first call.
  */
 export async function readIdentityVerdict(
   link: ManagerLink,
@@ -60,13 +60,11 @@ export async function readIdentityVerdict(
   const serial = serialOf(held.certificateChain)
   await awaitUnlessAborted(Promise.resolve(link.open?.()), signal)
   const ask = async (options: Parameters<ManagerLink['nodeCa']['nodeCertificateStatus']>[1]) =>
-    await link.identityStanding?.read({ nodeId, serial, rule: '' }, options)
-  const { standing = 'member' } = (await runUnaryCall(signal, ask)) ?? {}
+    await link.identityStanding.read({ nodeId, serial, rule: '' }, options)
+  const { standing } = await runUnaryCall(signal, ask)
   if (standing === 'removed') return 'removed'
-  // In two cases only the newest certificate tells. A manager of release 0.4 says `other-rule` about each temporary node
-  // and each node with a zone. And an expired certificate is accepted, but only the newest one can be recovered.
-  const needsNewest = standing === 'other-rule' ? IDENTITY_REFUSAL_CODES.has(code) : code === 'RECOVERY_KEY_SUPERSEDED'
-  if (standing !== 'lost' && !needsNewest) return 'usable'
+  // An expired certificate is accepted, but only the newest one can be recovered.
+  if (standing !== 'lost' && code !== 'RECOVERY_KEY_SUPERSEDED') return 'usable'
   try {
     const { certificate: newest } = await runUnaryCall(
       signal,

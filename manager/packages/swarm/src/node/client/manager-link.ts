@@ -107,7 +107,7 @@ export interface ManagerLink extends Disposable {
   readonly dispatcher: Client<typeof Dispatcher>
   readonly recovery: Client<typeof Recovery>
   readonly ruleJoin?: Client<typeof RuleJoin>
-  readonly identityStanding?: Client<typeof IdentityStanding>
+  readonly identityStanding: Client<typeof IdentityStanding>
   readonly departure?: Client<typeof Departure>
   readonly serviceIdentities?: Client<typeof ServiceIdentities>
   readonly taskIdentities?: Client<typeof TaskIdentities>

@@ -34,7 +34,7 @@ export const evictionsStatePart: StatePart<
   },
 
   kinds: {
-    'evictions-added': { effect: 'takes', generation: 1 },
-    'ended-forgotten': { effect: 'gives', generation: 1 },
+    'evictions-added': { effect: 'takes' },
+    'ended-forgotten': { effect: 'gives' },
   },
 }

@@ -185,9 +185,8 @@ export const identityGrantsStatePart: StatePart<IdentityGrants, IdentityGrantCom
 
   kinds: {
     // A grant can replace one that had more audiences.
-    'identity-granted': { effect: 'takes', generation: 5 },
-    // An older manager that joins later must not block a revocation. The grant has already required generation 5.
-    'identity-revoked': { effect: 'takes', generation: 1 },
+    'identity-granted': { effect: 'takes' },
+    'identity-revoked': { effect: 'takes' },
     'past-grants-kept': { effect: 'snapshot-only' },
   },
 

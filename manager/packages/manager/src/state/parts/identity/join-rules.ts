@@ -6,11 +6,11 @@ import {
   withEntry,
   withoutEntry,
 } from '@leastwise/base'
-import { NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
+import { type NodeLabels } from '@leastwise/contract'
 import { describeReachOfNewWorker, describeReachOfOperator } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { say, verbatim, type Wording, withWhy } from '../../wording/wording.ts'
-import { generationOfRights, parseRights, type StoredRights } from './rights.ts'
+import { parseRights, type StoredRights } from './rights.ts'
 
 export interface JoinRule extends StoredRights {
   readonly name: string
@@ -101,13 +101,6 @@ export type JoinRuleCommand =
   /** Bans the pod of a node. The command does nothing if the node did not join as a pod. */
   | { readonly type: 'ban'; readonly nodeId: string }
   | { readonly type: 'forget-ended'; readonly now: number }
-
-export const JOIN_RULES_GENERATION = 3
-
-const REUSABLE_JWTS_GENERATION = 5
-
-/** The first generation whose managers know `checksGitHubEvent`. An older manager would ignore that field. */
-export const GITHUB_EVENT_CHECK_GENERATION = 4
 
 // Limit: lead of the issuer's clock. Beyond it: `JOIN_JWT_REJECTED`.
 export const MAX_ISSUER_CLOCK_AHEAD_MS = 60_000
@@ -277,19 +270,10 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
   },
 
   kinds: {
-    'join-rule-set': {
-      effect: 'takes',
-      generation: ({ rule }) =>
-        Math.max(
-          rule.checksGitHubEvent ? GITHUB_EVENT_CHECK_GENERATION : JOIN_RULES_GENERATION,
-          rule.operator ? generationOfRights(rule) : 1,
-          rule.reusableJwts ? REUSABLE_JWTS_GENERATION : 1,
-          rule.labels ? NODE_LABELS_GENERATION : 1,
-        ),
-    },
-    'join-rule-removed': { effect: 'takes', generation: JOIN_RULES_GENERATION },
-    'rule-node-joined': { effect: 'gives', generation: JOIN_RULES_GENERATION },
-    'join-instance-recorded': { effect: 'takes', generation: JOIN_RULES_GENERATION },
-    'join-instances-forgotten': { effect: 'gives', generation: JOIN_RULES_GENERATION },
+    'join-rule-set': { effect: 'takes' },
+    'join-rule-removed': { effect: 'takes' },
+    'rule-node-joined': { effect: 'gives' },
+    'join-instance-recorded': { effect: 'takes' },
+    'join-instances-forgotten': { effect: 'gives' },
   },
 }

@@ -8,7 +8,6 @@ import {
   withoutEntry,
 } from '@leastwise/base'
 import type { StatePart } from '../../state-part.ts'
-import { RIGHTS_GENERATION } from './rights.ts'
 
 /** Who has made a credential. A node has the record of its join token. */
 export interface MakerRecord {
@@ -76,5 +75,5 @@ export const makersStatePart: StatePart<Makers, MakerRecord, MakerRecord> = {
     },
     retirement: { unaffected: 'The records do not depend on the manager that stored them.' },
   },
-  kinds: { 'maker-recorded': { effect: 'takes', generation: RIGHTS_GENERATION } },
+  kinds: { 'maker-recorded': { effect: 'takes' } },
 }

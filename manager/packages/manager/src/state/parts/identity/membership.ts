@@ -9,7 +9,6 @@ import {
 import { describeTasksOf, reachesTasksOfZone } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { say, verbatim, withWhy } from '../../wording/wording.ts'
-import { requiredEventGenerationOfJoin } from '../absences.ts'
 import { listNodesCertifiedByManager } from './intermediates.ts'
 import type { ClusterMembershipCommand } from './membership-command.ts'
 
@@ -75,13 +74,13 @@ export const membershipStatePart: StatePart<Membership, ClusterMembershipCommand
   },
 
   kinds: {
-    'node-admitted': { effect: 'gives', generation: requiredEventGenerationOfJoin },
-    'renewal-requested': { effect: 'gives', generation: 1 },
-    'renewal-received': { effect: 'gives', generation: 1 },
-    'certificate-recorded': { effect: 'gives', generation: 1 },
-    'role-changed': { effect: 'takes', generation: 1 },
-    'node-evicted': { effect: 'takes', generation: 1 },
-    'evictions-pruned': { effect: 'gives', generation: 1 },
+    'node-admitted': { effect: 'gives' },
+    'renewal-requested': { effect: 'gives' },
+    'renewal-received': { effect: 'gives' },
+    'certificate-recorded': { effect: 'gives' },
+    'role-changed': { effect: 'takes' },
+    'node-evicted': { effect: 'takes' },
+    'evictions-pruned': { effect: 'gives' },
     'node-restored': { effect: 'snapshot-only' },
   },
 }

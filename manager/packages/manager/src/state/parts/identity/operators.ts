@@ -71,10 +71,10 @@ export const operatorsStatePart: StatePart<
   },
 
   kinds: {
-    'operator-admitted': { effect: 'gives', generation: 1 },
-    'operator-certificate-recorded': { effect: 'gives', generation: 1 },
-    'operator-evicted': { effect: 'takes', generation: 1 },
-    'operators-pruned': { effect: 'gives', generation: 1 },
+    'operator-admitted': { effect: 'gives' },
+    'operator-certificate-recorded': { effect: 'gives' },
+    'operator-evicted': { effect: 'takes' },
+    'operators-pruned': { effect: 'gives' },
     'operator-restored': { effect: 'snapshot-only' },
   },
 }

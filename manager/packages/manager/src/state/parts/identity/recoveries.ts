@@ -24,9 +24,9 @@ export const recoveriesStatePart: StatePart<Recoveries, RecoveryCommand, Recover
   },
 
   kinds: {
-    'recovery-grace-set': { effect: 'takes', generation: 1 },
-    'recovery-claimed': { effect: 'gives', generation: 1 },
-    'recovery-approved': { effect: 'gives', generation: 1 },
-    'recovery-forgotten': { effect: 'takes', generation: 1 },
+    'recovery-grace-set': { effect: 'takes' },
+    'recovery-claimed': { effect: 'gives' },
+    'recovery-approved': { effect: 'gives' },
+    'recovery-forgotten': { effect: 'takes' },
   },
 }

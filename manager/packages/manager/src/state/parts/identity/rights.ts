@@ -21,13 +21,6 @@ export interface OperatorLimited {
 
 export type OperatorLimits = ImmutableMap<OperatorLimited>
 
-/** An older manager would give all rights to every operator. */
-export const RIGHTS_GENERATION = 5
-
-/** An older manager would ignore `ownZoneOnly` and `publishOnly`. */
-export const generationOfRights = ({ ownZoneOnly, publishOnly }: OperatorRights): number =>
-  ownZoneOnly === true || publishOnly === true ? 6 : RIGHTS_GENERATION
-
 export const rightsOf = (limits: OperatorLimits, operatorId: string): OperatorRights =>
   lookUpEntry(limits, operatorId)?.rights ?? {}
 
@@ -82,5 +75,5 @@ export const rightsStatePart: StatePart<OperatorLimits, OperatorLimited, Operato
     restore: { unaffected: 'A limit is in the same log entry as its operator.' },
     retirement: { unaffected: 'Limits do not depend on the manager that stored them.' },
   },
-  kinds: { 'operator-limited': { effect: 'gives', generation: ({ rights }) => generationOfRights(rights) } },
+  kinds: { 'operator-limited': { effect: 'gives' } },
 }

@@ -179,7 +179,7 @@ export const taskKeysStatePart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEve
   },
 
   kinds: {
-    'issuer-set': { effect: 'gives', generation: 3 },
-    'task-keys-changed': { effect: 'takes', generation: 3 },
+    'issuer-set': { effect: 'gives' },
+    'task-keys-changed': { effect: 'takes' },
   },
 }
