@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
+import { decodeEvents } from '../../../packages/manager/src/state/event-kinds.ts'
 import { MAX_MANAGERS, managersStatePart } from '../../../packages/manager/src/state/parts/manager-list.ts'
 
 describe('the list of managers', () => {
@@ -23,9 +25,10 @@ describe('the list of managers', () => {
       .reduce(managersStatePart.evolve, managersStatePart.initial)
     expect([...managersStatePart.history(first)]).toEqual(managersStatePart.decide(managersStatePart.initial, told))
     expect(managersStatePart.decide(first, told)).toEqual([])
-    const kept = { type: 'manager-announced', nodeId: 'm1', address: 'a:1' } as const
-    const older = managersStatePart.evolve(managersStatePart.initial, kept)
-    expect([...managersStatePart.history(older)]).toEqual([kept])
+    const stored = [{ part: 'managers', event: { type: 'manager-announced', nodeId: 'm1', address: 'a:1' } }]
+    const events = decodeEvents(Buffer.from(JSON.stringify(stored)))
+    const older = events.reduce(evolveCluster, emptyCluster).managers
+    expect(older.get('m1')).toEqual({ address: 'a:1', reads: 1 })
     expect(managersStatePart.decide(older, told)).toHaveLength(1)
   })
 })

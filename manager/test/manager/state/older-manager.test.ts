@@ -16,10 +16,10 @@ const announced = (id: string, address: string): ClusterCommand => ({
   part: 'managers',
   command: { type: 'announce', nodeId: id, address },
 })
-/** As release 0.1 has stored it. */
+/** The entry of a manager of release 0.1, as it is loaded. */
 const older: ClusterEvent = {
   part: 'managers',
-  event: { type: 'manager-announced', nodeId: nodeId(2), address: '10.0.0.2:4242' },
+  event: { type: 'manager-announced', nodeId: nodeId(2), address: '10.0.0.2:4242', reads: 1 },
 }
 const update: ClusterCommand = {
   part: 'secrets',

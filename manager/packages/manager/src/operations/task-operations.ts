@@ -126,7 +126,7 @@ export function createTaskOperationHandlers(context: OperationContext): readonly
     defineHandler(listTasks, (input) =>
       answerListRequest(input, {
         items: valuesOfMap(store.state().tasks.byId),
-        keyOf: ({ createdAt, sequence = 0, id }) => timeSortKey(createdAt, timeSortKey(sequence, id)),
+        keyOf: ({ createdAt, sequence, id }) => timeSortKey(createdAt, timeSortKey(sequence, id)),
         answerOf: listed,
         filters: {
           id: ({ id }, value) => id.startsWith(value),

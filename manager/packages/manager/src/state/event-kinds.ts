@@ -2,6 +2,7 @@ import { ClusterError } from '@leastwise/contract'
 import { STATE_PARTS } from './all-parts.ts'
 import type { ClusterEvent } from './cluster-state.ts'
 import { decodePlainDataListItems } from './log/plain-data.ts'
+import { completeStoredEvent } from './older-data.ts'
 import type { EventKind } from './state-part.ts'
 
 /** The kinds of events, by the name of the state part and the type of the event. */
@@ -47,7 +48,7 @@ export function* readEvents(bytes: Uint8Array): Generator<ClusterEvent, void, vo
         'JOURNAL_UNREADABLE',
         'the log holds an event that this version does not know; use the version that wrote it, or a later one',
       )
-    yield event as ClusterEvent
+    yield completeStoredEvent(event as ClusterEvent)
   }
 }
 

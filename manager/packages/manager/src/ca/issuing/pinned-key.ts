@@ -2,11 +2,9 @@ import { keyFingerprint, type UnpinningAnswer } from '@leastwise/contract'
 import { type LocalSigner, openSigner } from '@leastwise/identity/node/internal'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { isPinnedInKeyFile } from '../../state/older-data.ts'
 import type { ClusterStore } from '../../state/store.ts'
 import { buildMarkCommands, markTimeOf } from '../../state/stored-marks.ts'
-
-/** The name of the key file entry that marks the manager's key as pinned. */
-const PINNED_KEY_ENTRY_NAME = 'pinned-key'
 
 type Keys = Pick<ManagerKeys, 'companion' | 'identity'>
 
@@ -21,8 +19,7 @@ const buildPinMarks = (state: ClusterState, fingerprint: string): readonly Clust
 export function findPinnedKey(keys: Keys, state: ClusterState): LocalSigner | null {
   const key = openSigner(keys.identity().privateKey)
   const fingerprint = keyFingerprint(key.publicKey)
-  const inFile = Buffer.from(keys.companion(PINNED_KEY_ENTRY_NAME) ?? []).toString('hex')
-  return inFile === fingerprint || isKeyPinned(state, fingerprint) ? key : null
+  return isPinnedInKeyFile(keys.companion, fingerprint) || isKeyPinned(state, fingerprint) ? key : null
 }
 
 /** Returns the command that copies a pin from the key file into the log, which a backup and a move take along. */
@@ -32,7 +29,7 @@ export function buildPinCommands(keys: Keys, state: ClusterState): readonly Clus
   return fingerprint === null || isKeyPinned(state, fingerprint) ? [] : buildPinMarks(state, fingerprint)
 }
 
-/** Release 0.6 has the pin only in its key file. A failure is ignored, because the next start tries again. */
+/** Copies a pin from the key file into the log. A failure is ignored, because the next start tries again. */
 export function copyPinIntoLog(keys: Keys, store: Pick<ClusterStore, 'commit' | 'state'>): void {
   if (buildPinCommands(keys, store.state()).length > 0)
     store.commit((state) => buildPinCommands(keys, state)).catch(() => undefined)
@@ -50,7 +47,7 @@ export const pinnedKeyReplacedFieldOf = (keys: Keys, state: ClusterState): Unpin
  *
  * @returns the key's fingerprint, which operators list in a signed policy.
  */
-export async function pinKey(keys: ManagerKeys, store: Pick<ClusterStore, 'commit'>): Promise<string> {
+export async function pinKey(keys: Keys, store: Pick<ClusterStore, 'commit'>): Promise<string> {
   const fingerprint = keyFingerprint(openSigner(keys.identity().privateKey).publicKey)
   await store.commit((state) => buildPinMarks(state, fingerprint))
   return fingerprint

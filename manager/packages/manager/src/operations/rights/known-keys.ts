@@ -14,6 +14,7 @@ import { certificateFingerprint } from '../../ca/issuing/fingerprint.ts'
 import { findAuditRecords } from '../../state/audit/find-records.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { omitsOriginOfRootKey } from '../../state/older-data.ts'
 
 type KnownKeys = NonNullable<OperatorRemoval['keys']>
 
@@ -53,10 +54,9 @@ function listRootKeys(
   const trusted = [newest, ...roots.map(({ certificate }) => certificate), ...(rotation?.givenUp ?? [])]
   const rotations = records.filter(({ operation }) => operation === rotateRoot.path)
   const brought = rotations.flatMap((record) => {
-    const { key, fingerprint } = record.targets.find(({ kind }) => kind === 'root') ?? { kind: 'root' }
     if (!isLeaver(record.by)) return []
-    // A record of release 0.6 does not say where the key came from.
-    return key === undefined && record === rotations.at(-1) ? fingerprintOf(newest) : fingerprint
+    if (record === rotations.at(-1) && omitsOriginOfRootKey(record)) return fingerprintOf(newest)
+    return record.targets.find(({ kind }) => kind === 'root')?.fingerprint
   })
   return [...new Set(trusted.map(fingerprintOf))].flatMap((id) =>
     brought.includes(id) ? { kind: 'root-key' as const, id } : [],

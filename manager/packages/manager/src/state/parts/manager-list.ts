@@ -6,10 +6,7 @@ import type { StatePart } from '../state-part.ts'
 export interface ListedManager {
   /** The address at which nodes can reach the manager. */
   readonly address: string
-  /**
-   * The generation (format version) of events that the manager can read. An entry that release 0.1 has stored lacks
-   * it, and counts as generation 1 until its manager starts.
-   */
+  /** The generation (format version) of events that the manager can read. */
   readonly reads: number
   /** The ids of the keys that were in the log when the manager switched autolock on. */
   readonly unlockedKeyIds?: readonly string[]
@@ -30,10 +27,7 @@ export type ManagerListCommand =
   | { readonly type: 'withdraw'; readonly nodeId: string }
 
 export type ManagerListEvent =
-  | ({ readonly type: 'manager-announced'; readonly nodeId: string; readonly reads?: number } & Omit<
-      ListedManager,
-      'reads'
-    >)
+  | ({ readonly type: 'manager-announced'; readonly nodeId: string } & ListedManager)
   | { readonly type: 'manager-withdrawn'; readonly nodeId: string }
 
 /**
@@ -75,13 +69,12 @@ export const managersStatePart: StatePart<ManagersById, ManagerListCommand, Mana
       next.delete(event.nodeId)
       return next
     }
-    const { type: _, nodeId, reads = 1, ...rest } = event
-    return next.set(nodeId, { ...rest, reads })
+    const { type: _, nodeId, ...manager } = event
+    return next.set(nodeId, manager)
   },
 
   *history(managers) {
-    for (const [nodeId, { reads, ...rest }] of managers)
-      yield { type: 'manager-announced', nodeId, ...rest, ...(reads === 1 ? {} : { reads }) }
+    for (const [nodeId, manager] of managers) yield { type: 'manager-announced', nodeId, ...manager }
   },
 
   readers: { none: 'Each listed manager is a member.' },
