@@ -173,7 +173,7 @@ export async function runAsSessionHolder(
     }
     own.server = createRequestServer(node, takeCopy, sharing)
     setNode(node)
-    mirror.connect(own.server.take, true)
+    mirror.connect(own.server.take)
     settings.announce({ event: 'process-role', role: 'holder' })
     update({ type: 'identity', credentials })
     own.onEvictions(evictions.view)

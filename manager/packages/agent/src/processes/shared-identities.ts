@@ -1,5 +1,4 @@
 import { createNotifier } from '@leastwise/base'
-import { ClusterError } from '@leastwise/contract'
 import type { IdentityFeed } from '../identities/identity-feed.ts'
 import type { Credential, IdentitySource, IdentityView } from '../identities/identity-source.ts'
 import type { FollowerMessage, IdentityAnswer, IdentityRequest } from './messages.ts'

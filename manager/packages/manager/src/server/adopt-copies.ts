@@ -49,7 +49,7 @@ function tryTask(state: ClusterState, task: NewTask) {
 /** Returns the revision that a reported copy runs, and its task; null if the service has no such revision. */
 function findKnownVersion(
   state: ClusterState,
-  { presence, now }: AdoptionDependencies,
+  { now }: AdoptionDependencies,
   service: ServiceRecord,
   copy: CopyOnNode,
 ) {
@@ -57,7 +57,7 @@ function findKnownVersion(
   const revisions = revisionsOf(service).toSorted((a, b) => Number(b.number === own) - Number(a.number === own))
   for (const { number: revision } of revisions) {
     // The first copy of a revision has the tag alone, and each later one has the digest too.
-    const { imageDigest, ...fields } = toCopyTaskFields(presence, service, { ...copy, revision })
+    const { imageDigest, ...fields } = toCopyTaskFields(service, { ...copy, revision })
     for (const digest of [{}, imageDigest === undefined ? {} : { imageDigest }]) {
       const task = { ...fields, ...digest, id: copy.taskId, now: now() }
       const record = tryTask(state, task)

@@ -60,9 +60,9 @@ function buildReplacementCommands(
   state: ClusterState,
   service: ServiceRecord,
   { successor, state: progress }: Replacement,
-  { presence, now }: ServiceViewInputs,
+  { now }: ServiceViewInputs,
 ): readonly ClusterCommand[] {
-  const task = { ...toCopyTaskFields(presence, service, successor), id: 'successor', now: now() }
+  const task = { ...toCopyTaskFields(service, successor), id: 'successor', now: now() }
   if (task.references.every(({ from }) => from === null)) decideCluster(state, buildTaskCreationCommands(state, task))
   const copy = findServiceCopy(service, successor.slot)
   if (copy === null || (progress !== 'ready' && copy.taskId !== null)) return []

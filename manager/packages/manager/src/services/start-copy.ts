@@ -62,7 +62,6 @@ function isStartStillDue(
 
 /** Returns the fields of the task that a copy runs, except for the task's id. */
 export function toCopyTaskFields(
-  presence: NodePresenceLookup,
   service: ServiceRecord,
   { nodeId, revision, slot }: Pick<ServiceCopy, 'nodeId' | 'revision' | 'slot'>,
 ): ParsedTask & Pick<TaskRecord, 'imageDigest' | 'nodeId' | 'slot'> {
@@ -110,7 +109,7 @@ export async function createCopyTask(
   const buildCommands = (state: ClusterState, own: FetchedTaskSecrets | undefined): readonly ClusterCommand[] => {
     const service = confirm(state)
     const task = {
-      ...toCopyTaskFields(presence, service, copy),
+      ...toCopyTaskFields(service, copy),
       ...collectCopyFacts(state, presence, service, copy),
       id,
       now: now(),
@@ -127,13 +126,9 @@ export async function createCopyTask(
         ]
   }
   try {
-    await sources.takeForTask(
-      work.references,
-      { ...toCopyTaskFields(presence, planned, copy), id, place },
-      async (own) => {
-        await store.commit((state) => buildCommands(state, own))
-      },
-    )
+    await sources.takeForTask(work.references, { ...toCopyTaskFields(planned, copy), id, place }, async (own) => {
+      await store.commit((state) => buildCommands(state, own))
+    })
   } catch (error) {
     if (!(error instanceof PlanOutdatedError)) throw error
   }

@@ -35,7 +35,7 @@ interface BackgroundJob {
 }
 
 function listBackgroundJobs(parts: BackgroundJobComponents): readonly BackgroundJob[] {
-  const { nodeId, address, store, engine, keys, identity, issuing, rootSigner, presence, manager, logs } = parts
+  const { nodeId, store, engine, keys, identity, issuing, rootSigner, presence, manager, logs } = parts
   const { settings, renewal, recheck, standing, clock, now, sleep, announce } = parts
   const isVisitor = settings.replicas?.isVisitor === true
   const sharePresence: BackgroundJob['run'] = (job) =>

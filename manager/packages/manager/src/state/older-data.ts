@@ -46,7 +46,7 @@ export function findZoneBySecrets(state: ClusterState, revisions: readonly Servi
  * cannot be converted, because the hashes of the trail cover it.
  */
 export const omitsOriginOfRootKey = ({ targets }: AuditRecord): boolean =>
-  targets.find(({ kind }) => kind === 'root')?.key === undefined
+  targets.find(({ kind }) => kind === 'root')?.['key'] === undefined
 
 /** Whether the key file of a manager pins this key. Release 0.6 has stored a pin only there. */
 export function isPinnedInKeyFile(readEntry: (name: string) => Uint8Array | null, fingerprint: string): boolean {

@@ -56,7 +56,7 @@ function listRootKeys(
   const brought = rotations.flatMap((record) => {
     if (!isLeaver(record.by)) return []
     if (record === rotations.at(-1) && omitsOriginOfRootKey(record)) return fingerprintOf(newest)
-    return record.targets.find(({ kind }) => kind === 'root')?.fingerprint
+    return record.targets.find(({ kind }) => kind === 'root')?.['fingerprint']
   })
   return [...new Set(trusted.map(fingerprintOf))].flatMap((id) =>
     brought.includes(id) ? { kind: 'root-key' as const, id } : [],
