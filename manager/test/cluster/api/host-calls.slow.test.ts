@@ -51,12 +51,12 @@ describe('the manager API', () => {
     await manager.close()
   })
 
-  it('rejects an option whose value is undefined', async () => {
+  it('rejects an option whose value must be a string or bytes, but is undefined', async () => {
     const { manager } = await cluster()
     await expect(manager.tasks.create({ spec: 1, zone: undefined as never })).rejects.toThrow(/zone is undefined/)
     const secret = { name: 'db', value: undefined as never }
-    await expect(manager.secrets.create(secret)).rejects.toThrow(/value is undefined/)
-    await expect(manager.tokens.create(undefined as never)).rejects.toThrow(/wants an object with/)
+    await expect(manager.secrets.create(secret)).rejects.toThrow(/value must be .*, but is undefined/)
+    await expect(manager.tokens.create(undefined as never)).rejects.toThrow('the options must be an object')
     for (const secrets of [{ a: 'db,mode=0444' }, { 'a,uid=0': 'db' }])
       await expect(manager.tasks.create({ spec: 1, secrets })).rejects.toThrow(/name with a comma/)
     await expect(manager.tasks.create({ spec: 1, secrets: ['db'] as never })).rejects.toThrow(/names by files/)
@@ -110,7 +110,9 @@ describe('the manager API', () => {
     expect(JSON.stringify([secrets.versions('db'), secrets.list()])).not.toMatch(/heron|egret|aGVyb24/)
     await expect(secrets.rollback('db', { to: 2 })).rejects.toMatchObject({ code: 'SECRET_VERSION_UNKNOWN' })
     await expect(secrets.update('db', 'x', { keep: 31 })).rejects.toMatchObject({ code: 'USAGE' })
-    await expect(secrets.update('db', undefined as never)).rejects.toThrow('secrets.update: value is undefined')
+    await expect(secrets.update('db', undefined as never)).rejects.toThrow(
+      'secrets.update: value must be a string or bytes, but is undefined',
+    )
     await expect(secrets.update('db', 'x', { kept: 1 } as never)).rejects.toThrow('no option "kept"')
     await expect(secrets.update('heron', 'x')).rejects.toMatchObject({ code: 'NOT_FOUND' })
     await manager.close()
@@ -139,7 +141,7 @@ describe('the manager API', () => {
       { name: 'db', version: 1, owner: 0 },
       null,
     ])
-      await expect(create(odd)).rejects.toThrow('tasks.create: secrets is an object; give names by files')
+      await expect(create(odd)).rejects.toThrow('tasks.create: secrets must be names by files')
     await node.close()
     await manager.close()
   })

@@ -101,7 +101,7 @@ describe('the option tunnel', () => {
 
   it.each([
     [{ ca: '/etc/ssl/ca.pem' }, 'not its path'],
-    [{ ca: [7] }, 'tunnel.ca is a number'],
+    [{ ca: [7] }, 'tunnel.ca must be a string or bytes, but is a number'],
     [{ headers: { 'x-pass': undefined } }, 'strings by names'],
     [{ headers: { 'x pass': 'a' } }, 'a name that HTTP does not allow'],
     [{ headers: { 'x-pass': 'a\r\nhost: b' } }, 'in the value of x-pass'],

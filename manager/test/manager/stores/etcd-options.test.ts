@@ -3,5 +3,7 @@ import { expect, it } from 'vitest'
 
 it('etcdLog names the missing field if its tls option uses the Node.js field names "ca", "cert" and "key"', () => {
   const tls = { ca: 'roots', cert: 'certificate', key: 'key' } as never
-  expect(() => etcdLog({ endpoints: ['https://127.0.0.1:1'], tls })).toThrow('etcdLog: tls.trustBundle is undefined')
+  expect(() => etcdLog({ endpoints: ['https://127.0.0.1:1'], tls })).toThrow(
+    'etcdLog: tls.trustBundle must be a string',
+  )
 })

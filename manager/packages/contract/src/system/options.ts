@@ -1,12 +1,24 @@
 import { isUint8Array } from 'node:util/types'
-import { checkOption, checkOptions, OPTION_TYPES, type OptionTable, type ValueCheck } from './option-checks.ts'
+import {
+  checkNotPolluted,
+  checkArgument as checkRule,
+  DIRECTORY,
+  OBJECT,
+  optional,
+  POSITIVE_WHOLE_NUMBER,
+  type Rule,
+  type Rules,
+  readOptions,
+  STRING_OR_BYTES,
+  UNLOCK_KEYS,
+  WHOLE_NUMBER,
+} from '@leastwise/base'
 
-const {
-  'a string': isString,
-  'a string or bytes': isStringOrBytes,
-  'an object': isObject,
-  'the path of a directory': isPath,
-} = OPTION_TYPES
+type ValueCheck = Rule['test']
+
+const isString = (value: unknown): value is string => typeof value === 'string'
+const isObject = (value: unknown): value is object => OBJECT.test(value)
+const isStringOrBytes = STRING_OR_BYTES.test
 
 /**
  * Accepts only a plain object. A `Map` or a promise has no enumerable fields, and would otherwise be accepted as an
@@ -55,7 +67,15 @@ function isTemplate(value: unknown): boolean {
 
 /** The type checks for option values. Each key is the wording that the error message uses. */
 const TYPE_CHECKS = {
-  ...OPTION_TYPES,
+  anything: () => true,
+  'a function': (value) => typeof value === 'function',
+  'a string': isString,
+  'a string or bytes': isStringOrBytes,
+  'a whole number': WHOLE_NUMBER.test,
+  'a whole number from 1 up': POSITIVE_WHOLE_NUMBER.test,
+  'an object': isObject,
+  'an unlock key or a pair of keys': UNLOCK_KEYS.test,
+  'the path of a directory': DIRECTORY.test,
   'a list of strings': (value) => Array.isArray(value) && value.every(isString),
   'a name or id': isNonEmptyString,
   'a number': (value) => typeof value === 'number' && !Number.isNaN(value),
@@ -74,7 +94,7 @@ const TYPE_CHECKS = {
   'strings by names': (value) => isRecordOf(value, isString),
   'strings by names, or { text, format }': (value) => isRecordOf(value, isTemplate),
   'strings or bytes by names': (value) => isRecordOf(value, isStringOrBytes),
-  'the path of a file': isPath,
+  'the path of a file': DIRECTORY.test,
   'true or false': (value) => typeof value === 'boolean',
   "'continue' or 'back'": (value) => value === 'continue' || value === 'back',
   "'root' or 'intermediate'": (value) => value === 'root' || value === 'intermediate',
@@ -84,11 +104,22 @@ const TYPE_CHECKS = {
 /** The expected type of a value, in the words of an error message. */
 export type ExpectedType = keyof typeof TYPE_CHECKS
 
+/** The rule for each type, and for its optional form with a question mark. */
+const RULES_BY_TYPE = Object.fromEntries(
+  Object.entries<ValueCheck>(TYPE_CHECKS).flatMap(([expected, test]) => [
+    [expected, { expected, test }],
+    [`${expected}?`, optional({ expected, test })],
+  ]),
+) as Readonly<Record<ExpectedType | `${ExpectedType}?`, Rule>>
+
+/** The expected type of each option. A table that lacks an option does not compile. */
+type OptionTable<Options> = Readonly<Record<keyof Rules<Options>, ExpectedType | `${ExpectedType}?`>>
+
 export const hasExpectedType = (value: unknown, wanted: ExpectedType): boolean => TYPE_CHECKS[wanted](value)
 
 /** @throws TypeError that names the call and the argument, and says what is expected. */
 export function checkArgument(call: string, name: string, value: unknown, wanted: ExpectedType): void {
-  checkOption(call, name, value, wanted, TYPE_CHECKS)
+  checkRule(call, name, value, RULES_BY_TYPE[wanted])
 }
 
 /**
@@ -100,9 +131,16 @@ export function checkArgument(call: string, name: string, value: unknown, wanted
 export function validateOptions<Options extends object>(
   call: string,
   options: Options,
-  wanted: NoInfer<OptionTable<Options, ExpectedType>>,
+  wanted: NoInfer<OptionTable<Options>>,
 ): Options {
-  return checkOptions(call, options, wanted, TYPE_CHECKS)
+  const rules: Record<string, Rule> = {}
+  for (const [name, type] of Object.entries<keyof typeof RULES_BY_TYPE>(wanted)) {
+    // The caller goes on with its own object, which would inherit this field.
+    if (isObject(options) && !Object.hasOwn(options, name)) checkNotPolluted(name)
+    rules[name] = RULES_BY_TYPE[type]
+  }
+  readOptions(call, options, rules as Rules<Options>)
+  return options
 }
 
 /**
