@@ -44,7 +44,7 @@ describe('the completion of a command line', () => {
   it.each([[[]], [['fish']], [['bash', 'zsh']]])(
     'names the supported shells when it is asked for %j',
     async (words) => {
-      const { code, stderr } = await operate(['completion', ...words], '', 'leastwise')
+      const { code, stderr } = await operate(['completion', ...words])
       expect([code, stderr]).toEqual([2, expect.stringContaining('completion bash|zsh')])
     },
   )

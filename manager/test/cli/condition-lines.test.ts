@@ -1,6 +1,5 @@
 import type { Condition } from '@leastwise/contract'
 import { expect, it } from 'vitest'
-import { statusCommand } from '../../packages/cli/src/commands/cluster-commands.ts'
 import { describeHealthConditions } from '../../packages/cli/src/output/condition-in-words.ts'
 
 const describe = (conditions: readonly Condition[]) => describeHealthConditions(conditions, { instant: String })
@@ -35,11 +34,6 @@ it.each([
     expect.stringMatching(/[Nn]ode n7 .* secret pay /),
   ])
   expect(describe([readerOf(0)])).toEqual([`${begin} ${end}`])
-
-  // The command of the first release is for scripts, and keeps a line for each condition.
-  const show = statusCommand.show as (status: object, style: object) => string
-  const lines = show({ state: 'ready', clusterId: 'c', conditions }, { instant: String }).split('\n')
-  expect([lines.length, lines[1]]).toEqual([201, `! ${begin} ${end}`])
 })
 
 it('status keeps a line for each reason, and for each condition that is about no secret', () => {

@@ -72,7 +72,7 @@ describe('the first use of sealed secrets', () => {
       [1, 3],
       [2, 4],
     ]) {
-      const { stdout, stderr } = await operate(['secret', 'rollback', 'db'], '', 'leastwise')
+      const { stdout, stderr } = await operate(['secret', 'rollback', 'db'])
       expect(stdout).toMatch(new RegExp(`^\\w+  db  version ${version}\n$`))
       expect(stderr).toContain(`db has the value of version ${from} again`)
     }

@@ -12,7 +12,7 @@ it('"leastwise manager" creates a cluster but no join token, and prints the comm
   const quoted = data.includes('\\') ? `'${data}'` : data
   const start = () => sandbox.start(['manager', '--data', data, '--listen', '127.0.0.1:0'], { inWords: true })
   const leastwise = async (words: readonly string[], input = ''): Promise<string> =>
-    answerOf(await operate([...words, '--data', data], input, 'leastwise'), (text) => text)
+    answerOf(await operate([...words, '--data', data], input), (text) => text)
 
   const first = start()
   await vi.waitFor(() => {
@@ -21,7 +21,7 @@ it('"leastwise manager" creates a cluster but no join token, and prints the comm
   expect(first.stdout()).not.toContain('SWMTKN')
   expect(JSON.parse(await leastwise(['token', 'ls', '--json']))).toEqual([])
 
-  const locking = await operate(['autolock', 'on', '--data', data], '', 'leastwise')
+  const locking = await operate(['autolock', 'on', '--data', data])
   expect(locking).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(

@@ -16,7 +16,7 @@ import { answerOf, type Outcome, operate } from '../cluster/support/operator-com
 
 const HOUR_MS = 3_600_000
 
-const leastwise = async (...args: readonly string[]): Promise<Outcome> => await operate(args, '', 'leastwise')
+const leastwise = async (...args: readonly string[]): Promise<Outcome> => await operate(args)
 const shown = async (...args: readonly string[]): Promise<string> => answerOf(await leastwise(...args), (text) => text)
 
 beforeEach(() => {

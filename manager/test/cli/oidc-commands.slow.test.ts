@@ -15,7 +15,7 @@ it('the CLI can request a JWT and a certificate for a task, and can rotate, expo
   const events: string[] = []
   await using manager = await openManager({ directory: data, ...options, onEvent: ({ event }) => events.push(event) })
   const run = async (line: string, ...more: readonly string[]) =>
-    await operate(withOptions([...line.split(' '), ...more], '--data', data), '', 'leastwise')
+    await operate(withOptions([...line.split(' '), ...more], '--data', data))
   const { token } = await manager.tokens.create({ role: 'worker' })
   await using node = await openNode({ directory: join(directory, 'node'), managers: [manager.address], token })
   await until('a ready node', () => manager.nodes.inspect(node.id).state === 'ready')

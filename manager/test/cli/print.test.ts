@@ -1,7 +1,6 @@
 import { PassThrough } from 'node:stream'
 import { stripVTControlCharacters } from 'node:util'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { secretCommands } from '../../packages/cli/src/commands/secret-commands.ts'
 import { taskCommands } from '../../packages/cli/src/commands/task-commands.ts'
 import type { OutputStyle } from '../../packages/cli/src/flags/command.ts'
 import { createEventPrinter } from '../../packages/cli/src/output/event-lines.ts'

@@ -17,7 +17,7 @@ async function startAgent() {
   const agent = await openNode({ directory, managers: [manager.address], token })
   onTestFinished(agent.close)
   const prove = async (args: readonly string[], input = '') =>
-    await operate(['proof', ...args, '--data', directory], input, 'leastwise')
+    await operate(['proof', ...args, '--data', directory], input)
   const verdictOn = async ({ stdout }: { readonly stdout: string }, init: RequestInit = {}): Promise<string> => {
     const [, dpop = ''] = /^DPoP: (\S+)\n$/.exec(stdout) ?? []
     return await verdictOf(manager, new Request(URL, { ...init, headers: { dpop } }))

@@ -216,6 +216,6 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
     ['--secret source=db,target=..run -- true', 'two dots'],
   ])('are refused for the command line "%s"', async (line, text) => {
     const words = `run --data none --join 127.0.0.1:1 ${line}`.trim().split(' ')
-    expect(await operate(words, '', 'leastwise')).toMatchObject(failure(2, text))
+    expect(await operate(words)).toMatchObject(failure(2, text))
   })
 })

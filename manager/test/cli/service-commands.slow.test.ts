@@ -24,8 +24,7 @@ describe('the service commands', () => {
     const directory = tempDir()
     const data = join(directory, 'manager')
     await using manager = await openManager({ directory: data, listen: '127.0.0.1:0' })
-    const run = async (line: string) =>
-      await operate(withOptions(['service', ...line.split(' ')], '--data', data), '', 'leastwise')
+    const run = async (line: string) => await operate(withOptions(['service', ...line.split(' ')], '--data', data))
     await manager.secrets.create({ name: 'db', value: 'kingfisher' })
     expect((await run('ls')).stdout).toContain('There are no services')
     const create = 'create --name shop --zone api --handler shop --spec 1 --secret db --monitor 0'

@@ -23,7 +23,7 @@ describe('--secret-source', () => {
     )
     await using manager = await openManager({ directory, listen: '127.0.0.1:0', sources })
     const create = async (name: string, from: string) =>
-      await operate(['secret', 'create', name, '--from', from, '--data', directory, '--json'], 'not read', 'leastwise')
+      await operate(['secret', 'create', name, '--from', from, '--data', directory, '--json'], 'not read')
     expect([
       answerOf(await create('one', 'files:password')),
       answerOf(await create('two', 'vault:db/prod#password')),

@@ -72,7 +72,7 @@ describe('task run --wait', requires('tmpfs'), () => {
     rmSync(directory, { recursive: true, force: true })
   })
   const ask = async (args: readonly string[]): Promise<Outcome> =>
-    await operate(withOptions(args, '--data', join(directory, 'manager')), '', 'leastwise')
+    await operate(withOptions(args, '--data', join(directory, 'manager')))
   const wait = async (id: string, script: string, ...options: readonly string[]): Promise<Outcome> =>
     await ask(['task', 'run', '--wait', '--node', id, ...options, '--', '/bin/sh', '-c', script])
   /** Like `wait`, and shows what the command has printed so far. */
@@ -294,11 +294,7 @@ it('if the worker refuses the task, "task run --wait" prints the reason and exit
   onTestFinished(() => {
     server.close()
   })
-  const outcome = await operate(
-    ['task', 'run', '--wait', '--node', 'n1', '--data', data, '--', 'true'],
-    '',
-    'leastwise',
-  )
+  const outcome = await operate(['task', 'run', '--wait', '--node', 'n1', '--data', data, '--', 'true'])
   expect(outcome).toMatchObject({
     ...{ code: 1, stdout: '' },
     stderr: 'leastwise: the task t1 ended as rejected: DISK_FULL: make room\n',

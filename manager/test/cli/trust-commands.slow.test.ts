@@ -9,7 +9,7 @@ import type { TaskAnswer, TaskDetails } from '../../packages/contract/src/answer
 import { contentOf, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { answerOf, type Outcome, operate, refusalCode } from '../cluster/support/operator-command.ts'
 
-const trust = async (...args: readonly string[]): Promise<Outcome> => await operate(['trust', ...args], '', 'leastwise')
+const trust = async (...args: readonly string[]): Promise<Outcome> => await operate(['trust', ...args])
 const done = async (...args: readonly string[]): Promise<string> => answerOf(await trust(...args), (text) => text)
 /** The code of a refusal. */
 const refused = async (...args: readonly string[]): Promise<string> =>

@@ -11,7 +11,7 @@ import { until } from '../../../test/support/until.ts'
 import { answerOf, operate, refusalCode } from '../cluster/support/operator-command.ts'
 
 const trust = async (...args: readonly string[]): Promise<string> =>
-  answerOf(await operate(['trust', ...args], '', 'leastwise'), (text) => text)
+  answerOf(await operate(['trust', ...args]), (text) => text)
 const listed = async (directory: string) => JSON.parse(await trust('ls', directory, '--json')) as readonly ListedWork[]
 const splitAsShell = (line: string): readonly string[] =>
   execFileSync('bash', ['-c', `printf '%s\\0' ${line}`], { encoding: 'utf8' })

@@ -112,7 +112,7 @@ describe('a manager behind an HTTP URL', () => {
     const target = { address: new URL(url) as never, identity: readIdentityFile(at('identity'), Date.now()) }
     expect(await callManager(target, { path: 'status' })).toMatchObject({ address: url })
     const listAt = async (address: string) =>
-      await operate(['secret', 'ls', '--manager', address, '--identity', at('identity')], '', 'leastwise')
+      await operate(['secret', 'ls', '--manager', address, '--identity', at('identity')])
     expect((await listAt(url)).stdout).toContain('db')
     expect((await listAt(`${url}/other`)).stderr).toMatch(/UPGRADE_REFUSED.*HTTP 404/)
     const { stderr } = await listAt(url.replace('//', '//alice:hunter2@'))

@@ -124,7 +124,7 @@ describe('the option tunnel', () => {
     const csr = await createIdentityFile(at('identity'))
     appendFileSync(at('identity'), (await manager.operators.issue({ name: 'alice', csr })).pem)
     const list = async (...more: string[]) =>
-      await operate([...more, 'node', 'ls', '--manager', url, '--identity', at('identity')], '', 'leastwise')
+      await operate([...more, 'node', 'ls', '--manager', url, '--identity', at('identity')])
     expect((await list(...flags)).stdout).toContain('worker')
     expect((await list('--tunnel-insecure', '--tunnel-header', 'x-pass: open sesame')).stdout).toContain('worker')
     const { code, stderr } = await list('--tunnel-header', 'hunter2')

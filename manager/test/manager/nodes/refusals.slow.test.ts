@@ -17,7 +17,7 @@ beforeAll(async () => {
   chmodSync(join(directory, 'open'), 0o777)
   const rules = '"rules":[{"signers":["targets"]}]'
   writeFileSync(join(directory, 'policy'), `{${rules},${rules}}`)
-  await operate(['trust', 'init', join(directory, 'trust')], '', 'leastwise')
+  await operate(['trust', 'init', join(directory, 'trust')])
 })
 afterAll(async () => {
   await manager.close()
@@ -126,7 +126,7 @@ async function expectRefusal(line: string, told: string): Promise<void> {
   const { address } = manager
   const args = words.replaceAll('DIR', directory).replaceAll('PORT', address).split(' ')
   const ownData = / --data |^trust /.test(words) ? [] : ['--data', data]
-  const { stdout, stderr } = await operate(withOptions(args, ...ownData), input, 'leastwise')
+  const { stdout, stderr } = await operate(withOptions(args, ...ownData), input)
   const expected = told
     .replaceAll('DIR/', `${directory}/`)
     .replaceAll(/port PORT/g, `port ${address.split(':')[1] ?? ''}`)

@@ -6,7 +6,7 @@ import { MAX_EVICTIONS } from '../../../../packages/identity/src/eviction/evicti
 import { isNodeEvicted, isSerialEvicted } from '../../../../packages/identity/src/eviction/eviction-set.ts'
 import { nodeOf } from '../../../../packages/identity/src/membership/membership-state.ts'
 import { checkEvictionListHasRoom } from '../../../packages/manager/src/nodes/temporary/departure.ts'
-import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
+import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
 import { absenceOf } from '../../../packages/manager/src/state/parts/absences.ts'
 import { listAuditRecords } from '../../../packages/manager/src/state/parts/audit-trail.ts'

@@ -26,7 +26,7 @@ async function startTwoManagers() {
   const onEvent = ({ event }: ManagerEvent): number => eventsOfSecond.push(event)
   const second = await open('second', { managers: [first.address], token, onEvent })
   await first.sync()
-  const type = async (...words: string[]) => await operate([...words, '--data', join(root, 'first')], '', 'leastwise')
+  const type = async (...words: string[]) => await operate([...words, '--data', join(root, 'first')])
   return { root, unlockKey, first, second, eventsOfSecond, type }
 }
 

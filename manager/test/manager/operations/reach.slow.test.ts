@@ -51,7 +51,7 @@ describe('reports on who can access secrets', () => {
       'workers',
       'workers',
     ])
-    const shown = await operate(['secret', 'explain', 'card-key', '--data', data], '', 'leastwise')
+    const shown = await operate(['secret', 'explain', 'card-key', '--data', data])
     expect(shown.stdout).toContain(`task ${task.id} on ${inner.id}`)
     expect(shown.stdout).not.toContain('a card')
     expect(() => manager.secrets.explain('none')).toThrow('there is no secret with this name')
@@ -76,7 +76,7 @@ describe('reports on who can access secrets', () => {
       { kind: 'identity', id: node.id, why: says('its key'), command: ['node', 'rm', node.id] },
       ...secrets,
     ])
-    const shown = await operate(['node', 'blast-radius', node.id, '--change', '--data', data], '', 'leastwise')
+    const shown = await operate(['node', 'blast-radius', node.id, '--change', '--data', data])
     expect(shown.stdout).toMatch(/identity \w+ .*done/)
     expect(shown.stdout).toContain('leastwise secret update card-key')
     await until('the node is out', () => manager.nodes.list().every(({ id }) => id !== node.id))

@@ -11,14 +11,13 @@ async function scene() {
   const directory = tempDir()
   const data = join(directory, 'manager')
   const manager = await openManager({ directory: data, listen: '127.0.0.1:0' })
-  const run = async (words: string, input = '') =>
-    await operate([...words.split(' '), '--data', data], input, 'leastwise')
+  const run = async (words: string, input = '') => await operate([...words.split(' '), '--data', data], input)
   return { directory, data, manager, run, [Symbol.asyncDispose]: manager.close }
 }
 
 it('"status", "secret inspect" and the metrics show an expired secret, but the manager\'s state stays "ready"', async () => {
   await using here = await scene()
-  const { manager, run, data } = here
+  const { manager, run } = here
   await manager.secrets.create({ name: 'db', value: 'first' })
   expect((await run('status')).stdout).toMatch(/^Cluster \w+ is ready\.$/m)
   expect(manager.metrics()).toContain('leastwise_conditions{kind="secret-expired"} 0\n')

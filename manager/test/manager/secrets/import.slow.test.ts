@@ -199,7 +199,7 @@ describe('secrets.import', () => {
 
   it('the CLI imports a .env file and grants a secret to a node, which does not store the value on disk', async () => {
     const run = async (...words: string[]): Promise<string> => {
-      const { stdout, stderr } = await operate(['secret', ...words, '--data', directory], '', 'leastwise')
+      const { stdout, stderr } = await operate(['secret', ...words, '--data', directory])
       return stdout + stderr
     }
     const file = join(root, '.env')

@@ -30,7 +30,7 @@ describe('delivery receipts for secrets', requires('POSIX'), () => {
   })
 
   it('"secret receipts" prints the receipts, and with --json prints a signed file that "secret receipts --verify" accepts', async () => {
-    const shown = await operate(['secret', 'receipts', '--data', data], '', 'leastwise')
+    const shown = await operate(['secret', 'receipts', '--data', data])
     expect(shown.stdout).toMatch(/^\S+ \S+ {2}db version 1 {2}granted to task \w+ on node \w+\n/)
     const written = await operate(['secret', 'receipts', '--json', '--data', data])
     writeFileSync(file, written.stdout)

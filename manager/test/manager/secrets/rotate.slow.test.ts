@@ -60,7 +60,7 @@ describe('"secret rotate" with a database that accepts two passwords at the same
     const failed = await operate([...rotate, '--with', 'exit 3'])
     expect([failed.code, failed.stderr]).toEqual([1, expect.stringContaining('ROTATION_STOPPED: ')])
     expect(refusalCode(await operate([...rotate, '--with', 'true']))).toBe('ROTATION_UNFINISHED')
-    expect((await operate(['status', '--data', data], '', 'leastwise')).stdout).toContain('1 secret')
+    expect((await operate(['status', '--data', data])).stdout).toContain('1 secret')
     const script = `(cat ${source}; cat "$LEASTWISE_SECRETS_DIR/next"; echo) > ${source}.new && mv ${source}.new ${source}`
     const { code, stderr } = await operate([...rotate, '--with', script, '--continue'], 'third')
     expect([code, stderr]).toEqual([0, ''])

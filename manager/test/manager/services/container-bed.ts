@@ -80,6 +80,6 @@ export async function startCluster() {
     /** Resolves with the running container that is not among `known`. */
     next: async (...known: readonly MockContainer[]) =>
       await until('a new container', () => running().find((one) => !known.includes(one)) ?? null),
-    cli: async (line: string) => await operate(withOptions(line.split(' '), '--data', data), '', 'leastwise'),
+    cli: async (line: string) => await operate(withOptions(line.split(' '), '--data', data)),
   }
 }

@@ -60,7 +60,10 @@ describe('events in the state log', () => {
 
   it('every event type declares whether the event is a revocation', () => {
     const removed = { part: 'secrets', event: { type: 'secret-removed', id: 's1' } } as const
-    const announced = { part: 'managers', event: { type: 'manager-announced', nodeId: 'n1', address: 'a:1' } } as const
+    const announced = {
+      part: 'managers',
+      event: { type: 'manager-announced', nodeId: 'n1', address: 'a:1', reads: 6 },
+    } as const
     expect([hasRevokingEvent([announced]), hasRevokingEvent([announced, removed])]).toEqual([false, true])
   })
 })

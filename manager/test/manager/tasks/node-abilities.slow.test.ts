@@ -9,7 +9,7 @@ import {
 } from '../../../packages/contract/src/nodes/abilities.ts'
 import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
 import { withholdUnsupportedTasks } from '../../../packages/manager/src/server/node-abilities.ts'
-import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
+import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
 import { isDrained } from '../../../packages/manager/src/state/parts/drains.ts'
 import { findTask } from '../../../packages/manager/src/state/parts/task-list.ts'

@@ -19,6 +19,7 @@ const nodeIdOf = (node: number): string => `node-${node}`
 /** Counts who asks where it is. */
 const counted = (node: number, number: number): TaskRecord => ({
   id: `task-${node}-${number}`,
+  sequence: 0,
   get nodeId() {
     looks += 1
     return nodeIdOf(node)
@@ -139,7 +140,7 @@ describe('a node with 10,000 tasks', () => {
     for (let number = 0; number < 10_000; number += 1) {
       const task: TaskRecord = {
         ...{ id: `task-${number}`, nodeId: 'node', command: ['true'], secrets: [], createdAt: number },
-        ...{ exitCode: null, message: '' },
+        ...{ exitCode: null, message: '', sequence: 0 },
         get state() {
           seen += 1
           return 'assigned' as const

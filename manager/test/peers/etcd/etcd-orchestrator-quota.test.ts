@@ -108,9 +108,7 @@ describePeer('three managers over an etcd of which one member has little room', 
         expect(await manager.call<StatusAnswer>('status')).toMatchObject({ state: 'ready' })
         expect(await secretNames(manager)).toEqual(acknowledged.toSorted())
       }
-      expect((await operate(['status', '--data', second.data], '', 'leastwise')).stdout).toMatch(
-        /takes no writes .*ETCD_FULL/,
-      )
+      expect((await operate(['status', '--data', second.data])).stdout).toMatch(/takes no writes .*ETCD_FULL/)
 
       // The one that leads goes as well. Who follows it cannot be settled before there is room, and the others wait for that.
       await first.process.kill('SIGKILL')

@@ -140,9 +140,9 @@ describePeer('faults of PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     expect(refusal).toMatchObject({ code: 'ETCD_REFUSED', message: expect.stringContaining('read-only') as string })
 
     stubEnv({ LEASTWISE_POSTGRES_URL: database.url, LEASTWISE_UNLOCK_KEY: unlockKey })
-    const backup = await operate(['backup', join(directory, 'backup'), '--postgres'], '', 'leastwise')
+    const backup = await operate(['backup', join(directory, 'backup'), '--postgres'])
     expect([backup.stderr, backup.code]).toEqual(['', 0])
-    expect((await operate(['status', '--postgres'], '', 'leastwise')).stdout).toContain('The log takes no writes')
+    expect((await operate(['status', '--postgres'])).stdout).toContain('The log takes no writes')
 
     await database.admin(`BEGIN READ WRITE; ALTER DATABASE ${database.name} RESET ALL; COMMIT`)
     await until('the end of the condition', async () => (await conditionsOf(manager)).length === 0)

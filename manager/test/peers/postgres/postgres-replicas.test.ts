@@ -79,7 +79,7 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer', 'psql'), () 
     onTestFinished(() => {
       vi.unstubAllEnvs()
     })
-    const leastwise = async (...args: string[]) => (await operate([...args, '--postgres'], '', 'leastwise')).stdout
+    const leastwise = async (...args: string[]) => (await operate([...args, '--postgres'])).stdout
     const rows = /^REPLICAS +HOST +VERSION\n((?:.+\n)+)/m.exec(await leastwise(...argumentsIn(PAGE, 'status')))?.[1]
     expect(
       rows
@@ -98,7 +98,7 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer', 'psql'), () 
     onTestFinished(() => {
       vi.unstubAllEnvs()
     })
-    const leastwise = async (...args: string[]) => await operate([...args, '--postgres', '--json'], '', 'leastwise')
+    const leastwise = async (...args: string[]) => await operate([...args, '--postgres', '--json'])
     vi.stubEnv('LEASTWISE_POSTGRES_URL', database.pooledUrl)
     expect((await leastwise('node', 'ls')).stderr).toContain('LEASTWISE_UNLOCK_KEY_FILE')
     vi.stubEnv('LEASTWISE_UNLOCK_KEY', unlockKey)

@@ -70,7 +70,7 @@ const admit = (node: NodeName, role: Role, zone: string) =>
 
 /** Without `ownerZone`, the task has the form of release 0.5. */
 function storeTask(id: string, node: NodeName, secrets: readonly string[], more: Partial<TaskRecord>): ClusterEvent {
-  const task = { id, nodeId: NODES[node], command: ['true'], secrets: referTo(secrets), createdAt: now }
+  const task = { id, nodeId: NODES[node], command: ['true'], secrets: referTo(secrets), createdAt: now, sequence: 0 }
   const report = { state: 'running', exitCode: null, message: '' } as const
   return { part: 'tasks', event: { type: 'task-created', task: { ...task, ...report, ...more } } }
 }
