@@ -12,7 +12,7 @@ export interface Leak {
   readonly line: number
   /**
    * The column, starting at 1. In a string it counts UTF-16 code units. In a file it counts bytes, or code units if the
-   * text is UTF-16 or UTF-32.
+   * text is UTF-16 or UTF-32. In these two encodings, line and column are approximate. A byte order mark counts too.
    */
   readonly column: number
   /** The position from the start of the whole text, starting at 0. It has the same unit as `column`. */

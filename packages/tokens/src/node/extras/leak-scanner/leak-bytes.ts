@@ -6,12 +6,12 @@
 import { createHash } from 'node:crypto'
 import type { Leak } from '../../../extras/leak-scanner/leak-scanner.ts'
 import { MAX_LEAK_CHARS, type SecretPart, secretParts } from '../../../extras/leak-scanner/leak-shape.ts'
-import { createFeedCounter, createLineCounter, LOOK_AHEAD } from './leak-lines.ts'
+import { createLineCounter } from './leak-lines.ts'
 
 /** UTF-32 stores an ASCII character in four bytes, three of which are zero. */
 const MAX_STRIDE = 4
-/** The bytes that are kept between chunks: enough for the longest leak, and for the look-ahead of the line counter. */
-const CARRY_BYTES = MAX_LEAK_CHARS * MAX_STRIDE + LOOK_AHEAD
+/** The bytes that are kept between chunks: enough for the longest leak. */
+const CARRY_BYTES = MAX_LEAK_CHARS * MAX_STRIDE
 // Matches runs of token or key characters in UTF-16 or UTF-32. The minimum length is that of the shortest leak, an
 // unlock key.
 const STRETCHES: readonly (readonly [number, RegExp])[] = [
@@ -73,13 +73,10 @@ export interface ByteScanner {
 /**
  * Creates a scanner that finds leaks in UTF-8 and other supersets of ASCII, and in UTF-16 and UTF-32 of either byte
  * order. It needs no byte order mark, and also finds leaks inside binary files. Positions count the code units of the
- * encoding in which the leak was found.
+ * encoding in which the leak was found. Outside the supersets of ASCII, they are approximate.
  */
 export function createByteScanner(): ByteScanner {
-  // The encoding is known only when a leak is found. So lines are counted in two ways. `wideLines` counts the line
-  // feeds among the characters of UTF-8, UTF-16 or UTF-32. `byteLines` counts each byte 0x0A.
-  const wideLines = createLineCounter()
-  const byteLines = createFeedCounter()
+  const lines = createLineCounter()
   let carry: Buffer = Buffer.alloc(0)
   // The offset in the stream at which the carry begins, and so also `bytes` below.
   let carryOffset = 0
@@ -91,11 +88,7 @@ export function createByteScanner(): ByteScanner {
       const { start, stride, length, kind, digestPrefix, fingerprint } = part
       // A leak whose last character begins inside the carry was reported with an earlier chunk.
       if (start + (length - 1) * stride < carry.length) continue
-      // Both counters move on to the start of the leak.
-      for (const counter of [wideLines, byteLines]) counter.advance(bytes, carryOffset, carryOffset + start)
-      // Zero bytes alone do not indicate UTF-16 or UTF-32, because binary files contain them too.
-      // So characters are counted only for a wide leak, or if the stream begins with a byte order mark.
-      const lines = stride > 1 || wideLines.isMarked() ? wideLines : byteLines
+      lines.advance(bytes, carryOffset, carryOffset + start)
       const inLetters = (offset: number): number => Math.floor(offset / stride)
       const column = inLetters(carryOffset + start - lines.lineOffset()) + 1
       const offset = inLetters(carryOffset + start)
@@ -103,9 +96,7 @@ export function createByteScanner(): ByteScanner {
     }
     // The next carry begins at `rest`.
     const rest = Math.max(0, bytes.length - CARRY_BYTES)
-    // The counters advance one byte into the kept bytes, because they need to read the previous byte.
-    if (rest > 0)
-      for (const counter of [wideLines, byteLines]) counter.advance(bytes, carryOffset, carryOffset + rest + 1)
+    lines.advance(bytes, carryOffset, carryOffset + rest)
     carryOffset += rest
     // The bytes are copied, because the caller may reuse the chunk.
     carry = Buffer.from(bytes.subarray(rest))
