@@ -2,10 +2,11 @@ import { createHash, generateKeyPairSync, type KeyObject, sign } from 'node:cryp
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { inspect } from 'node:util'
+import { encode } from 'cborg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { admit, type Repository, type Rule } from '../../packages/trust/src/index.ts'
-import { decodeCbor, encodeCborBytes } from '../../packages/trust/src/node/images/cbor.ts'
 import { type ImageSearch, imageSignatures } from '../../packages/trust/src/node/images/index.ts'
+import { isSignedCose } from '../../packages/trust/src/node/images/notation.ts'
 import { httpSource } from '../../packages/trust/src/node/index.ts'
 import { NOW, repositoryWithRules } from './forge.ts'
 
@@ -143,21 +144,17 @@ describe('a signature in a registry', () => {
 
   it('counts in the COSE envelope of Notation until it expires, and not after a change', async () => {
     const { ask, attach, digest, referrer } = await openRegistry()
-    const text = (value: string): Buffer => {
-      const bytes = encodeCborBytes(Buffer.from(value))
-      return bytes.fill(bytes[0]! + 0x20, 0, 1)
-    }
-    const [scheme, expiry] = [text('io.cncf.notary.signingScheme'), text('io.cncf.notary.expiry')]
+    const [scheme, expiry] = [encode('io.cncf.notary.signingScheme'), encode('io.cncf.notary.expiry')]
     const hex = (digits: string): Buffer => Buffer.from(digits, 'hex')
-    const head = encodeCborBytes(
+    const head = encode(
       Buffer.concat([
-        ...[hex('a501260282'), scheme, expiry, hex('03'), text('application/vnd.cncf.notary.payload.v1+json')],
-        ...[scheme, text('notary.x509'), expiry, hex('c11a70000000')],
+        ...[hex('a501260282'), scheme, expiry, hex('03'), encode('application/vnd.cncf.notary.payload.v1+json')],
+        ...[scheme, encode('notary.x509'), expiry, hex('c11a70000000')],
       ]),
     )
-    const payload = encodeCborBytes(Buffer.from(JSON.stringify({ targetArtifact: { digest } })))
-    const signed = Buffer.concat([hex('84'), text('Signature1'), head, hex('40'), payload])
-    const signature = encodeCborBytes(sign('sha256', signed, { key: KEY.privateKey, dsaEncoding: 'ieee-p1363' }))
+    const payload = encode(Buffer.from(JSON.stringify({ targetArtifact: { digest } })))
+    const signed = Buffer.concat([hex('84'), encode('Signature1'), head, hex('40'), payload])
+    const signature = encode(sign('sha256', signed, { key: KEY.privateKey, dsaEncoding: 'ieee-p1363' }))
     const envelope = Buffer.concat([hex('d284'), head, hex('a0'), payload, signature])
     attach(referrer('application/cose', envelope))
     expect(await ask({ now: () => NOW })).toBe('allowed')
@@ -166,8 +163,18 @@ describe('a signature in a registry', () => {
     expect(await ask({ now: () => NOW })).toBe('NOT_SIGNED')
 
     const truncated = Array.from(envelope, (_, length) => envelope.subarray(0, length))
-    const invalid = ['9b7fffffffffffffff', '81'.repeat(99), 'a201010102', '0000', '9fff', 'f93c00'].map(hex)
-    for (const bytes of [...truncated, ...invalid]) expect(() => decodeCbor(bytes)).toThrow(RangeError)
+    const invalid = [
+      '9b7fffffffffffffff',
+      '81'.repeat(99_999),
+      'a201010102',
+      '0000',
+      '9fff',
+      'f97e00',
+      'f97c00',
+      'f7',
+    ].map(hex)
+    for (const bytes of [...truncated, ...invalid])
+      expect(() => isSignedCose(bytes, digest, KEY.publicKey, NOW)).toThrow(/CBOR decode error|call stack/)
   })
 })
 

@@ -30,7 +30,7 @@ it.each([
   expect(() => findCredential('join token', text, (message) => new Error(message))).toThrow(fault)
 })
 
-it.each(['!A==', 'AAAAA'])('%s is not base64', (text) => expect(decodeBase64(Buffer.from(text))).toBeNull())
+it.each(['!A==', 'AAAAA'])('%s is not base64', (text) => expect(decodeBase64(text)).toBeNull())
 
 it('unpadded base64 has no second spelling with padding', () => expect(decodeUnpaddedBase64('AA==')).toBeNull())
 

@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm'
 import {
   byteCursor,
   concatBytes,
@@ -71,19 +72,23 @@ describe('number formats', () => {
   })
 })
 
+it('base64 and hex take a subclass of bytes from another realm, as a Buffer is under Jest with jsdom', () => {
+  const foreign = runInNewContext('class Buffer extends Uint8Array {}; Buffer.of(1)') as Uint8Array
+  expect([encodeBase64(foreign), encodeUnpaddedBase64(foreign), formatHex(foreign)]).toEqual(['AQ==', 'AQ', '01'])
+})
+
 describe('base64', () => {
   it('is what the platform writes, and reads back', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (data) => {
         const text = encodeBase64(data)
-        expect(Buffer.from(text).toString('latin1')).toBe(Buffer.from(data).toString('base64'))
+        expect(text).toBe(Buffer.from(data).toString('base64'))
         expect(decodeBase64(text)).toEqual(data)
       }),
     )
   })
 
   it('has no bits left over, no padding elsewhere, and no other alphabet', () => {
-    const read = (text: string): Uint8Array | null => decodeBase64(new TextEncoder().encode(text))
     for (const bad of [
       'AB==',
       'AAB=',
@@ -98,10 +103,10 @@ describe('base64', () => {
       'AAAA=',
       'AQ==AQ==',
     ])
-      expect(read(bad), bad).toBeNull()
-    expect(read('AQ==')).toEqual(Uint8Array.of(1))
-    expect(read('AAE=')).toEqual(Uint8Array.of(0, 1))
-    expect(read('')).toEqual(new Uint8Array(0))
+      expect(decodeBase64(bad), bad).toBeNull()
+    expect(decodeBase64('AQ==')).toEqual(Uint8Array.of(1))
+    expect(decodeBase64('AAE=')).toEqual(Uint8Array.of(0, 1))
+    expect(decodeBase64('')).toEqual(new Uint8Array(0))
   })
 
   it('has one text for each content', () => {
@@ -110,9 +115,8 @@ describe('base64', () => {
       .map((letters) => letters.join(''))
     fc.assert(
       fc.property(ascii, (text) => {
-        const bytes = new TextEncoder().encode(text)
-        const data = decodeBase64(bytes)
-        if (data !== null) expect(encodeBase64(data)).toEqual(bytes)
+        const data = decodeBase64(text)
+        if (data !== null) expect(encodeBase64(data)).toBe(text)
         else expect(Buffer.from(text, 'base64').toString('base64') === text && text.length % 4 === 0).toBe(false)
       }),
       { numRuns: 2000 },

@@ -39,7 +39,7 @@ const SHORT_TEXTS: readonly ((text: string) => unknown)[] = [
     return bytes
   },
   (text) => {
-    const [padded, unpadded] = [decodeBase64(Buffer.from(text)), decodeUnpaddedBase64(text)]
+    const [padded, unpadded] = [decodeBase64(text), decodeUnpaddedBase64(text)]
     ok(padded === null || Buffer.from(padded).toString('base64') === text, 'base64 has two forms')
     ok(
       unpadded === null || Buffer.from(unpadded).toString('base64').replaceAll('=', '') === text,

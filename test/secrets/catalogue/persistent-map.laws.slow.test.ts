@@ -84,5 +84,5 @@ it('yields its entries in the order that the events of the catalogue have', () =
   const numbers = [...Array.from({ length: 20 }).keys(), 3]
   const map = numbers.reduce((grown, number) => grown.with(`id-${number}`, number), PersistentMap.empty<number>())
   const values = [...map.entries()].map(([, value]) => value)
-  expect(values).toEqual([5, 19, 13, 0, 14, 7, 11, 3, 9, 17, 18, 12, 1, 15, 6, 10, 2, 8, 16, 4])
+  expect(values).toEqual([1, 8, 19, 2, 3, 5, 17, 4, 7, 0, 16, 9, 11, 13, 15, 10, 6, 12, 18, 14])
 })

@@ -31,7 +31,7 @@ export function isOffCurve({ keyType, publicKey }: Pick<Certificate, 'keyType' |
   if (keyType === 'rsa' || keyType === 'ed25519') return false
   const { size, p, b } = CURVES[keyType]
   const end = publicKey.length
-  const x = BigInt(`0x${formatHex(publicKey, end - 2 * size, end - size)}`)
-  const y = BigInt(`0x${formatHex(publicKey, end - size, end)}`)
+  const x = BigInt(`0x${formatHex(publicKey.subarray(end - 2 * size, end - size))}`)
+  const y = BigInt(`0x${formatHex(publicKey.subarray(end - size, end))}`)
   return x >= p || y >= p || (y * y - (x * x - 3n) * x - b) % p !== 0n
 }

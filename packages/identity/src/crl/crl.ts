@@ -1,4 +1,4 @@
-import { concatBytes, formatHex, type Rules, readPureOptions } from '@leastwise/base'
+import { concatBytes, formatHex, parseHex, type Rules, readPureOptions } from '@leastwise/base'
 import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import { AUTHORITY_KEY_ID } from '../certificate/extensions.ts'
 import { explicit, implicit, SEQUENCE } from '../der/tags.ts'
@@ -51,15 +51,9 @@ const REASON_CODE = '2.5.29.21'
 const VERSION_2 = 1
 const ENUMERATED = 0x0a
 
-function bytesOfHex(hex: string): Uint8Array {
-  const out = new Uint8Array(hex.length / 2)
-  for (let at = 0; at < out.length; at += 1) out[at] = Number.parseInt(hex.slice(2 * at, 2 * at + 2), 16)
-  return out
-}
-
 function encodeNumber(value: number): Uint8Array {
   const hex = value.toString(16)
-  return encodeUnsigned(bytesOfHex(hex.length % 2 === 0 ? hex : `0${hex}`))
+  return encodeUnsigned(parseHex(hex.length % 2 === 0 ? hex : `0${hex}`))
 }
 
 /** The reason code is omitted if the reason is "unspecified" (RFC 5280 section 5.3.1). */
@@ -76,7 +70,7 @@ function encodeEntries(entries: readonly CertificateEviction[], thisUpdate: numb
     const extensions = extensionsByReason.get(reason) ?? encodeEntryExtensions(reason)
     extensionsByReason.set(reason, extensions)
     // `thisUpdate` is often backdated for slow clocks, and no entry may be later than the CRL itself.
-    return encodeSequence(encodeUnsigned(bytesOfHex(serial)), encodeTime(Math.min(at, thisUpdate)), extensions)
+    return encodeSequence(encodeUnsigned(parseHex(serial)), encodeTime(Math.min(at, thisUpdate)), extensions)
   })
 }
 

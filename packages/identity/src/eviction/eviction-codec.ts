@@ -84,7 +84,7 @@ function readHex(cursor: Cursor, most: number): string {
   const length = readNumber(cursor, 1)
   if (length > most) throw malformed('has a number or a key identifier that is too long')
   const start = skip(cursor, length)
-  return formatHex(cursor.bytes, start, cursor.at)
+  return formatHex(cursor.bytes.subarray(start, cursor.at))
 }
 
 const isSerial = (hex: string): boolean => HEX.test(hex) && !hex.startsWith('00') && hex.length <= 2 * MAX_SERIAL_BYTES

@@ -5,19 +5,9 @@ import {
   entriesOfMap,
   type ImmutableMap,
   lookUpEntry,
-  type MapLayout,
   withEntry,
   withoutEntry,
 } from '@leastwise/base'
-
-/** This layout decides the order of `changedSecrets`, of `touchedSecrets`, and of the events that erase old values. */
-const LAYOUT: MapLayout = {
-  bitsPerLevel: 5,
-  maxLeafEntries: 8,
-  mixesTwice: false,
-  movesChangedLast: true,
-  listsAddedLast: true,
-}
 
 /** A caller in plain JavaScript may use numbers as ids. The entries keep them as they are. */
 function toKey(id: number | string): string {
@@ -36,7 +26,7 @@ export class PersistentMap<V> {
   }
 
   static empty<V>(): PersistentMap<V> {
-    return new PersistentMap(emptyImmutableMap<V>(LAYOUT))
+    return new PersistentMap(emptyImmutableMap<V>())
   }
 
   get(key: string): V | undefined {

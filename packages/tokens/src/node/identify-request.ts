@@ -44,7 +44,7 @@ export function identifyRequest(csr: string | Uint8Array | undefined): Identifie
   const isRenewal = RETURN_CLAIM.test(subject.toString('latin1'))
   if (request === null) return { isRenewal, hashFor: () => textHash }
   // Keys get SHA-512 and texts get SHA-256, so that no text has the hash of a key.
-  const keyHash = formatHex(createHash('sha512').update(request.key).digest(), 0, HASH_BYTES)
+  const keyHash = createHash('sha512').update(request.key).digest().toString('hex', 0, HASH_BYTES)
   // A join looks for the hash of its key too, because a renewal of its machine may have paid for the use.
   const hashOfNewUse = isRenewal ? keyHash : textHash
   return { isRenewal, hashFor: (isRecorded) => [textHash, keyHash].find(isRecorded) ?? hashOfNewUse }

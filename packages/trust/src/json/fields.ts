@@ -1,4 +1,4 @@
-import { decodeBase64 as decodeCanonicalBase64 } from '@leastwise/base'
+import { decodeBase64 as decodeCanonicalBase64, parseHex } from '@leastwise/base'
 import { TrustError } from '../errors.ts'
 import type { Json, JsonObject } from './json.ts'
 
@@ -59,8 +59,7 @@ export function namesIn(members: JsonObject, name: string): readonly string[] {
 }
 
 /** Decodes hexadecimal text. Returns `null` if it is invalid. */
-export const decodeHex = (text: string): Uint8Array<ArrayBuffer> | null =>
-  HEX.test(text) ? Uint8Array.from(text.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16)) : null
+export const decodeHex = (text: string): Uint8Array<ArrayBuffer> | null => (HEX.test(text) ? parseHex(text) : null)
 
 /** Whether the text is a SHA-256 in hex. */
 export const isSha256 = (text: string): boolean => SHA256.test(text)
@@ -69,6 +68,6 @@ export const isSha256 = (text: string): boolean => SHA256.test(text)
 export function decodeBase64(text: string): Uint8Array<ArrayBuffer> | null {
   if (!BASE64.test(text)) return null
   // Other writers may leave bits set before the padding. With zeros in place of the padding, these bits are cut off.
-  const bytes = decodeCanonicalBase64(new TextEncoder().encode(text.replaceAll('=', 'A')))
+  const bytes = decodeCanonicalBase64(text.replaceAll('=', 'A'))
   return bytes?.slice(0, Math.floor((text.replace(/=+$/, '').length * 6) / 8)) ?? null
 }

@@ -181,7 +181,7 @@ export async function verifySignedHistory(
   if (chain.hash !== hash || chain.last !== first + rest.length - 1)
     throw alteredError(kind, `a ${noun} was changed or is missing, or a program has sorted its fields`)
   // The decoder of Node.js would skip text that was added to the signature.
-  const signature = decodeBase64(Buffer.from(readStringField(seal, 'signature')))
+  const signature = decodeBase64(readStringField(seal, 'signature'))
   const manager =
     signature === null || Number.isNaN(chain.signedAt)
       ? null

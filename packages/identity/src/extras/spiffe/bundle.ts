@@ -45,8 +45,6 @@ const MAX_HINT_SECONDS = 10 * 365 * 24 * 60 * 60
 const WHOLE = /^(?:0|[1-9][0-9]{0,19})$/u
 const KEY_KINDS: readonly (JsonValue | undefined)[] = ['EC', 'RSA', 'OKP']
 
-const encoder = new TextEncoder()
-const decoder = new TextDecoder()
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 const malformed = (problem: string, options?: ErrorOptions): IdentityError =>
@@ -91,7 +89,7 @@ function readKey(key: JsonValue): Certificate | null {
   if (!Array.isArray(certificates)) throw malformed('has certificates that are not a list')
   const [first] = certificates as readonly JsonValue[]
   if (first === undefined) return null
-  const der = typeof first === 'string' ? decodeBase64(encoder.encode(first)) : null
+  const der = typeof first === 'string' ? decodeBase64(first) : null
   // DER begins with 0x30 (SEQUENCE). This check refuses base64 of PEM, so that a certificate has only one encoding.
   if (der?.[0] !== 0x30) throw malformed('has a certificate that is not canonical base64 of DER')
   const certificate = readCertificate(der)
@@ -150,7 +148,7 @@ export function parseSpiffeBundle(document: string | Uint8Array): SpiffeBundle {
 
 function formatKey(root: Certificate): string {
   const members = Object.fromEntries(keyMembersOf(withFields(root)))
-  return JSON.stringify({ use: 'x509-svid', ...members, x5c: [decoder.decode(encodeBase64(root.der))] })
+  return JSON.stringify({ use: 'x509-svid', ...members, x5c: [encodeBase64(root.der)] })
 }
 
 /**

@@ -14,11 +14,9 @@ const CURVES = {
 
 const ED25519_BYTES = 32
 
-const decoder = new TextDecoder()
-
 /** Encodes bytes as base64url without padding (RFC 4648 section 5). */
 const base64url = (bytes: Uint8Array): string =>
-  decoder.decode(encodeBase64(bytes)).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/u, '')
+  encodeBase64(bytes).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/u, '')
 
 function rsaMembers(publicKey: Uint8Array<ArrayBuffer>): readonly (readonly [string, string])[] {
   const reader = openDer(publicKey, CERTIFICATE_REFUSAL)

@@ -61,7 +61,7 @@ function hashOf(tasks: NodeView['tasks'], secrets: NodeView['secrets']): string 
   const grantIds = tasks.map(({ id }) => id)
   const versionedIds = secrets.map(({ versionedId }) => versionedId)
   const digest = systemDigest.sha256(Buffer.from(grantIds.concat(versionedIds).join()))
-  return formatHex(digest, 0, HASH_BYTES)
+  return formatHex(digest.subarray(0, HASH_BYTES))
 }
 
 const secretIdsOf = (tasks: readonly GrantedTask[]): ReadonlySet<string> =>

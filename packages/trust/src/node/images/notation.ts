@@ -1,15 +1,15 @@
 // Verifies Notation's signatures of a container image, in both of its formats.
 
 import { constants, type KeyObject, verify } from 'node:crypto'
+import { type DecodeOptions, decode, encode, type TagDecodeControl } from 'cborg'
 import { namesIn, objectIn, textIn } from '../../json/fields.ts'
 import { readObject } from '../../json/read-json.ts'
-import { type Cbor, decodeCbor, encodeCborBytes } from './cbor.ts'
 
 const CONTENT = 'application/vnd.cncf.notary.payload.v1+json'
 const SCHEME = 'io.cncf.notary.signingScheme'
 const EXPIRY = 'io.cncf.notary.expiry'
 /** The numbers of the algorithms in COSE (RFC 9053 and RFC 8230). */
-const COSE_ALGORITHMS: ReadonlyMap<Cbor | undefined, string> = new Map([
+const COSE_ALGORITHMS: ReadonlyMap<unknown, string> = new Map([
   [-7, 'ES256'],
   [-35, 'ES384'],
   [-36, 'ES512'],
@@ -73,21 +73,32 @@ export function isSignedEnvelope(text: Uint8Array, digest: string, key: KeyObjec
   return isValid(signature, digest, key, now)
 }
 
+const contentOfTag = (decodeContent: TagDecodeControl): unknown => decodeContent()
+
+/** A header that occurs twice is refused, because another reader could take its other value. */
+const CBOR_RULES: DecodeOptions = {
+  useMaps: true,
+  rejectDuplicateMapKeys: true,
+  allowIndefinite: false,
+  allowUndefined: false,
+  allowNaN: false,
+  allowInfinity: false,
+  // The tags 0 and 1 mark a time, and 18 marks COSE_Sign1.
+  tags: { 0: contentOfTag, 1: contentOfTag, 18: contentOfTag },
+}
+
 /** Whether `key` has signed the image `digest` with a Notation signature in the form COSE_Sign1 (RFC 9052). */
 export function isSignedCose(bytes: Uint8Array, digest: string, key: KeyObject, now: number): boolean {
-  const envelope = decodeCbor(bytes)
-  const [head, , payload, value] = Array.isArray(envelope) ? (envelope as readonly Cbor[]) : []
+  const envelope: unknown = decode(bytes, CBOR_RULES)
+  const [head, , payload, value] = Array.isArray(envelope) ? (envelope as readonly unknown[]) : []
   if (!(head instanceof Uint8Array && payload instanceof Uint8Array && value instanceof Uint8Array)) return false
-  const headers = decodeCbor(head)
+  const headers: unknown = decode(head, CBOR_RULES)
   if (!(headers instanceof Map)) return false
-  const protectedHeaders = headers as ReadonlyMap<Cbor, Cbor>
+  const protectedHeaders = headers as ReadonlyMap<unknown, unknown>
   // COSE numbers its headers: 1 is the algorithm, 2 the critical headers, and 3 the content type. Without an expiry, a
   // signature lasts for ever.
   const [critical, expiry = Infinity] = [protectedHeaders.get(2), protectedHeaders.get(EXPIRY)]
   if (!Array.isArray(critical) || typeof expiry !== 'number') return false
-  // COSE signs an array of four: the text `Signature1`, the protected headers, empty external data, and the payload.
-  // In CBOR, 0x84 begins such an array, and 0x6a begins a text of ten bytes.
-  const context = Buffer.concat([Buffer.of(0x84, 0x6a), Buffer.from('Signature1')])
   const signature = {
     algorithm: COSE_ALGORITHMS.get(protectedHeaders.get(1)),
     contentType: protectedHeaders.get(3),
@@ -95,7 +106,8 @@ export function isSignedCose(bytes: Uint8Array, digest: string, key: KeyObject, 
     critical,
     expires: expiry * 1000,
     payload,
-    signed: Buffer.concat([context, ...[head, new Uint8Array(0), payload].map(encodeCborBytes)]),
+    // COSE signs a fixed text, the protected headers, empty external data, and the payload.
+    signed: encode(['Signature1', head, new Uint8Array(0), payload]),
     value,
   }
   return isValid(signature, digest, key, now)
