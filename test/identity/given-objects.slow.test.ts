@@ -134,16 +134,14 @@ const CERTIFICATE_CALLS: Record<string, readonly [identity.Certificate, Call<ide
 const EXEMPT: Record<string, string> = {
   'is the same method as that of OpenCa': 'Ca.renew Ca.sign',
   'takes only the roots, the chain or the authority of the host': `
-    EvictionIntake.take HeldEvictions.take comesFromRoots connectExternalCa createCrl createIssuePool federatedRoots
-    learnBridges localAuthority longestLifetimeMs observePeer openCa openExternalAuthority operatorOf peerOf
-    PeerGate.peerOf signEvictionList verifyEvictionList`,
-  'only reads fields, and vouches for nothing': `
-    formatCertificateChain formatSpiffeBundle managerOfIntermediate rootIdOf toPkcs10 toX509Certificate`,
+    EvictionIntake.take HeldEvictions.take createIssuePool federatedRoots longestLifetimeMs openCa
+    openExternalAuthority operatorOf peerOf PeerGate.peerOf signEvictionList`,
+  'only reads fields, and vouches for nothing': 'formatCertificateChain rootIdOf toPkcs10 toX509Certificate',
   'reads only fields that its signatures cover': 'proveRecovery signRecovery',
   'is a function of the host, which gets parsed objects': `
     LeafAuthorizer ManagerTrust.authorize PeerGateOptions.authorize PeerGateOptions.knownIssuers PeerTrust.knownIssuers
     SvidTrust.knownIssuers PathRules.isRevokedIssuer PeerTrust.isRevokedIssuer SvidTrust.isRevokedIssuer
-    SyncVerifyPathOptions.isRevokedIssuer SyncVerifyPeerOptions.isRevokedIssuer SyncVerifySvidOptions.isRevokedIssuer
+    SyncVerifyPeerOptions.isRevokedIssuer
     VerifyPathOptions.isRevokedIssuer VerifyPeerOptions.isRevokedIssuer VerifySvidOptions.isRevokedIssuer`,
 }
 

@@ -243,7 +243,9 @@ describe('container tasks', requires('tmpfs'), () => {
     const ports = ['db=127.0.0.1:3307:3306', 'db=[::1]:3307:3306', 'dns=53:53/udp']
     const { run } = await startWorker({ network: 'inner', ports })
     const labels = { 'leastwise.node': 'another', 'traefik.enable': 'true' }
-    const { config } = await run(imageTask('t', { labels, env: ['LEASTWISE_NODE_ID=another'] }, { serviceName: 'db' }))
+    const { config } = await run(
+      imageTask('t', { labels, env: ['LEASTWISE_NODE_ID=another'] }, { serviceName: 'db', slot: 1 }),
+    )
     expect(JSON.stringify(config)).not.toMatch(/another|traefik|udp/)
     expect(config.HostConfig).toMatchObject({ NetworkMode: 'inner', SecurityOpt: ['no-new-privileges'] })
     expect(config.HostConfig?.['PortBindings']).toEqual({

@@ -275,6 +275,7 @@ describe('a mount on a real tmpfs', requires('tmpfs'), () => {
         })
         await once(holder.stdout, 'data')
         await expect(mount.withdraw('t1')).rejects.toThrowCode('MOUNT_FAILED')
+        expect(await mount.withdraw('t2')).toBe(true)
         expect([await mount.list(), existsSync(join(root, 't1')), readFileSync(reading)]).toEqual([
           ['t1'],
           false,
