@@ -20,6 +20,10 @@ it('the API of the SDK has one section for each call and type', () => {
   expect([...repeated].sort()).toEqual(['### Type `Role`', '### Type `UnlockKey`', '### `webCryptoWrapper`'])
 })
 
+it("no page of an entry point of the SDK links to the manager's API", () => {
+  expect(pagesWith(/\]\(\.\.\/manager\//)).toEqual(['docs/api/README.md'])
+})
+
 it('no page has two calls or two types with the same anchor', () => {
   const repeated = apiPages.flatMap(([, text]) =>
     headingsOf(text.toLowerCase()).filter((heading, at, all) => all.indexOf(heading) !== at),

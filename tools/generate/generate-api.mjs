@@ -26,6 +26,8 @@ function listEntryPoints(packageName) {
 }
 
 const entryPoints = PACKAGES.filter((name) => !INTERNAL.includes(name)).flatMap(listEntryPoints)
+// A `{@link}` looks for its name in the first entry point that exports its type.
+entryPoints.sort((left, right) => Number(right.isOfSdk) - Number(left.isOfSdk))
 const program = ts.createProgram(
   entryPoints.map(({ file }) => file),
   {
@@ -38,6 +40,12 @@ const program = ts.createProgram(
     typeRoots: [join(root, 'node_modules/@types')],
   },
 )
+
+/** The order of an `index.ts` begins with the calls to learn first. */
+function listExports(file) {
+  const checker = program.getTypeChecker()
+  return checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file))).map(({ name }) => name)
+}
 
 const app = await Application.bootstrapWithPlugins(
   {
@@ -70,7 +78,10 @@ const project = app.converter.convert(
     sourceFile: program.getSourceFile(file),
   })),
 )
-const pages = arrangePages(project, entryPoints)
+const pages = arrangePages(
+  project,
+  entryPoints.map((entryPoint) => ({ ...entryPoint, names: listExports(entryPoint.file) })),
+)
 
 const output = mkdtempSync(join(tmpdir(), 'leastwise-api-'))
 await app.outputs.writeOutput({ name: 'markdown', path: output }, project)

@@ -19,16 +19,17 @@ function withUsedTypes(declarations) {
   return found
 }
 
-function createPage(project, { specifier, isOfSdk, isParts }) {
+function createPage(project, { specifier, isOfSdk, isParts, names }) {
   const module = project.children.find(({ name }) => name === specifier)
   const fileName = specifier.replace('leastwise/', '').replaceAll('/', '-')
+  const children = module.children.toSorted((left, right) => names.indexOf(left.name) - names.indexOf(right.name))
   const targetOf = (child) => (child.isReference() ? child.getTargetReflectionDeep() : child)
   return {
     module,
     isOfSdk,
     isParts,
     path: `${isOfSdk ? 'docs/api' : 'docs/manager/api'}/${fileName}.md`,
-    exports: new Map(module.children.map((child) => [child.name, targetOf(child)])),
+    exports: new Map(children.map((child) => [child.name, targetOf(child)])),
     sections: [],
   }
 }
