@@ -51,11 +51,11 @@ describe('the manager API', () => {
     await manager.close()
   })
 
-  it('rejects an option whose value must be a string or bytes, but is undefined', async () => {
+  it('rejects an option whose value is undefined', async () => {
     const { manager } = await cluster()
     await expect(manager.tasks.create({ spec: 1, zone: undefined as never })).rejects.toThrow(/zone is undefined/)
     const secret = { name: 'db', value: undefined as never }
-    await expect(manager.secrets.create(secret)).rejects.toThrow(/value must be .*, but is undefined/)
+    await expect(manager.secrets.create(secret)).rejects.toThrow(/value is undefined/)
     await expect(manager.tokens.create(undefined as never)).rejects.toThrow('the options must be an object')
     for (const secrets of [{ a: 'db,mode=0444' }, { 'a,uid=0': 'db' }])
       await expect(manager.tasks.create({ spec: 1, secrets })).rejects.toThrow(/name with a comma/)

@@ -1,7 +1,7 @@
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/internal'
 import { describe, expect, it, vi } from 'vitest'
 import { testNodeId } from '../../../../../test/support/test-authority.ts'
-import { pinKey } from '../../../../packages/manager/src/ca/issuing/pinned-key.ts'
+import { buildPinCommands, findPinnedKey, pinKey } from '../../../../packages/manager/src/ca/issuing/pinned-key.ts'
 import { toWaitingRequest } from '../../../../packages/manager/src/nodes/restore/waiting-nodes.ts'
 import { createWaitingHandlers } from '../../../../packages/manager/src/operations/waiting-operations.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/manager/src/state/cluster-state.ts'
@@ -55,6 +55,17 @@ describe('the approval of a waiting node', () => {
     await expect(approve({ id: await addLostNode(7), zone: 'web' })).rejects.toThrow('has no zone')
     expect(await approve({ id, zone: 'api' })).toEqual({ id, until: NOW + DAY_MS })
   })
+})
+
+it('a pin that release 0.6 has stored only in the key file holds, and is copied into the log', async () => {
+  const privateKey = exportPrivateKey(createNodeKey())
+  const withPin = (pin: Uint8Array | null) =>
+    ({ identity: () => ({ privateKey }), companion: (name: string) => (name === 'pinned-key' ? pin : null) }) as never
+  const fingerprint = await pinKey(withPin(null), storeOf(founded))
+  const keys = withPin(Buffer.from(fingerprint, 'hex'))
+  expect(findPinnedKey(withPin(null), founded)).toBeNull()
+  expect(findPinnedKey(keys, founded)).not.toBeNull()
+  expect(buildPinCommands(keys, founded)).toMatchObject([{ command: { subject: `pinned ${fingerprint}` } }])
 })
 
 it('replicas pin their key in the log', async () => {
