@@ -1,4 +1,4 @@
-# A manager. The steps are in docs/manager/operations/docker.md.
+# A manager. The steps are in manager/examples/recipes/docker.md.
 ARG BASE=node:24-slim
 FROM $BASE
 WORKDIR /app

@@ -1,4 +1,4 @@
-# Two replicas of a manager on PostgreSQL. The steps are in docs/manager/operations/kubernetes.md.
+# Two replicas of a manager on PostgreSQL. The steps are in manager/examples/recipes/kubernetes.md.
 apiVersion: v1
 kind: Namespace
 metadata:

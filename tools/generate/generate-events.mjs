@@ -37,7 +37,7 @@ const METRICS = `## Metrics
 response.setHeader('content-type', 'text/plain; version=0.0.4').end(manager.metrics())
 \`\`\`
 
-\`leastwise metrics\` prints the same. [Status](../operations/status.md#alert-on-conditions) has the alerts.
+\`leastwise metrics\` prints the same. [Status](../operations/deploy.md#alert-on-conditions) has the alerts.
 `
 
 const SECTIONS = {

@@ -119,7 +119,7 @@ it("chown and chmod make a key file's directory usable, and keep its other files
 })
 
 it('the variables for a forward proxy name it, its login and its exceptions', async () => {
-  const { text } = blocks(readPage('manager/operations/forward-proxies.md'))[0]!
+  const { text } = blocks(readPage('manager/operations/deploy.md')).find((block) => block.text.includes('HTTPS_PROXY'))!
   const variables = (await openShell().sh(`${text}\nenv`)).matchAll(/^(\w+_PROXY)=(.*)/gm)
   setProxyVariables(Object.fromEntries([...variables].map(([, name, value]) => [name!, value!])))
   const proxyOf = (host: string) => findProxy(new URL(`https://${host}`))

@@ -55,7 +55,7 @@ it('the hint for an identity grants only its service, and new task keys keep tha
 it("the console's operator is read-only, and the hint removes it", async () => {
   const [{ run, follow, expectKept }, csr] = [await openCluster(), join(tempDir(), 'csr')]
   writeFileSync(csr, (await operate(['operator', 'request', '--identity', `${csr}.identity`])).stdout)
-  await follow(page('operations/console.md'), 'operator issue', { 'console.csr': csr })
+  await follow(page('operations/operators.md'), 'operator issue console --csr', { 'console.csr': csr })
   expect(await run('operator ls --json')).toMatch(/"console".*"readOnly":true/s)
   await follow(warning('removals-reported'), 'operator rm', { NAME: 'console' })
   expect(await run('operator ls --json')).toMatch(/"console".*"state":"removed"/s)

@@ -1,4 +1,4 @@
-// Each test steals a key, derives more from it, follows docs/manager/operations/after-a-leak.md,
+// Each test steals a key, derives more from it, follows docs/manager/operations/keys.md,
 // and tries all again.
 import { createServer } from 'node:https'
 import { join } from 'node:path'
@@ -73,7 +73,7 @@ describe('the manager after the steps for a leak', () => {
     // Recover, while an absent node gives the thief time to follow the rotation.
     const absent = await start({ token: (await cluster.invite()).token })
     await absent.close()
-    const step = runbook('The root of the manager')
+    const step = runbook('The root')
     await cluster.changeUnlockKey()
     for (const { id: ID } of manager().tokens.list()) await step('token revoke ID', { ID })
     expect(await renewUntilRefused()).toBe('PEER_UNKNOWN')

@@ -1,4 +1,4 @@
-// Each test steals a credential, derives more from it, follows docs/manager/operations/after-a-leak.md,
+// Each test steals a credential, derives more from it, follows docs/manager/operations/keys.md,
 // and tries all again.
 import { connectManager } from '@leastwise/cluster/operator'
 import { describe, expect, it } from 'vitest'
@@ -30,7 +30,7 @@ describe('the manager after the steps for a leak', () => {
     const key = await renew((await credentialsIn(directory)).identity)
 
     // Recover
-    const step = runbook('A token of the manager')
+    const step = runbook('A join token')
     await step('token revoke ID', { ID })
     const trail = await step('audit --target ID', { ID })
     for (const { id } of [ours, gone, thief]) expect(trail).toContain(id)
@@ -67,10 +67,10 @@ describe('the manager after the steps for a leak', () => {
     const { token } = await createToken(used)
 
     // Recover
-    const step = runbook('A JWT at the manager')
+    const step = runbook('A JWT')
     const NAME = manager().operators.list()[0]!.id
     expect(await step('operator ls')).toContain(NAME)
-    await runbook('An operator of the manager')('operator rm NAME --revoke', { NAME })
+    await runbook('An operator')('operator rm NAME --revoke', { NAME })
     expect(await step('node ls')).toContain(thief.id)
     await removeWorker(thief.id)
 
@@ -139,12 +139,12 @@ describe('the manager after the steps for a leak', () => {
     expect(await cardOf(thief)).toBe('old')
 
     // Recover
-    const step = runbook('An operator of the manager')
+    const step = runbook('An operator')
     expect(await step('operator rm NAME --revoke', { NAME: 'ada' })).toContain(ID)
     expect(await step('audit --by NAME', { NAME: 'ada' })).toContain('mallory')
     expect(await step('audit --by NAME', { NAME: 'mallory' })).toMatch(/secret.grant.*outside/)
     await manager().secrets.revoke('card', { zone: 'outside' })
-    expect(await runbook('A token of the manager')('audit --target ID', { ID })).toContain(thief.id)
+    expect(await runbook('A join token')('audit --target ID', { ID })).toContain(thief.id)
     await removeWorker(thief.id)
 
     // Verify

@@ -1,4 +1,4 @@
-// Follows "Restore an older trust directory" of docs/manager/operations/sealing-keys.md.
+// Follows "Restore an older trust directory" of docs/manager/operations/recovery.md.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { operate } from '../cluster/support/operator-command.ts'
 import { openManagerCluster } from './support/manager-cluster.ts'
 import { leastwise, openRunbook } from './support/runbook.ts'
 
-const [PAGE, HEADING] = ['sealing-keys.md', 'Restore an older trust directory']
+const [PAGE, HEADING] = ['recovery.md', 'Restore an older trust directory']
 
 it('an older backup replaces the publication, and a running worker gets no revoked work and no older value', async () => {
   const { manager, directory, invite, start } = await openManagerCluster()

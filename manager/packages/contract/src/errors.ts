@@ -16,7 +16,7 @@ export const CLUSTER_ERROR_CODES = [
   // Autolock is on already. Remedy: `autolock rotate` makes a new unlock key.
   'ALREADY_LOCKED',
   // A manager or worker runs with this data directory already. Remedy: Stop the other one, use another directory, or
-  // [wait for it or share the node](../manager/operations/data-directories.md).
+  // [wait for it or share the node](../manager/operations/storage.md#one-process-at-a-time).
   'ALREADY_RUNNING',
   // The command may have taken effect, but its answer was lost. Cause: The manager ended, or standard output cannot be
   // written. Or the manager has reached its limit of open files: each local call and each local wait uses one. Remedy:

@@ -14,7 +14,7 @@ export const ETCD_LOG_ERROR_CODES = [
   'ETCD_UNTRUSTED',
   // The store refused the request. Nothing was changed. Cause: Missing rights, a read-only database, or a limit of the
   // store. Remedy: **etcd:** read its log, and check the manager's role. **PostgreSQL:** the message has the server's
-  // reason. Grant the [rights](../manager/operations/postgres.md#rights-of-the-role), or make the database writable.
+  // reason. Grant the [rights](../../manager/examples/recipes/postgres-rights.md), or make the database writable.
   'ETCD_REFUSED',
   // The store has no space left. Nothing was written, and reading still works. Remedy: **etcd:** compact and defragment
   // it, then clear its alarm. **PostgreSQL:** free space on its disk.

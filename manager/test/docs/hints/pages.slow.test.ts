@@ -92,7 +92,7 @@ it('the page on a shared token replaces one machine', async () => {
 
 it('the token of the page on failures gives a machine its secrets again', async () => {
   const { start, read } = await openCluster()
-  const [token = ''] = (await follow(page('operations/failures.md'), 'token create', { ZONE: 'api' })).split('\n')
+  const [token = ''] = (await follow(page('operations/recovery.md'), 'token create', { ZONE: 'api' })).split('\n')
   expect(await read(await start('node', { token }))).toBe('amber')
 })
 

@@ -45,7 +45,7 @@ it('the hints restore, start and unlock a manager with its secrets', async () =>
   await manager.close()
   save('unlock-key', unlockKey)
   const values = { DIGEST: digest, manager: '"$PWD/m"' }
-  const restored = await launch(page('operations/failures.md'), 'restore', values).ended
+  const restored = await launch(page('operations/recovery.md'), 'restore', values).ended
   const startLocked = async () => {
     const started = launch(restored.stdout, 'manager', { 'HOST:PORT': '127.0.0.1:0' })
     return { ...started, hint: (await started.printed(/(leastwise unlock .*)\n/))[0]! }
@@ -101,7 +101,7 @@ it('the worker of the page on volumes offers its volume', requires('tmpfs'), asy
 it('the collector of the page on the audit trail gets earlier and later records', async () => {
   const { launch } = await openMachine()
   for (const name of ['first', 'earlier']) await run(`secret create ${name} < heron`)
-  const { printed, stop, ended } = launch(page('operations/audit.md'), 'audit --after 4711', { 4711: '1' })
+  const { printed, stop, ended } = launch(page('operations/operators.md'), 'audit --after 4711', { 4711: '1' })
   await printed(/earlier/)
   await run('secret create later < heron')
   await printed(/later/)

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { BUILDS } from '../../cluster/support/join-rule-rig.ts'
-import { findCall, page } from './calls.ts'
+import { findCall, pageFrom } from './calls.ts'
 import { follow, openCluster, VIEWS } from './support.ts'
 
 async function suspendNode(view: (typeof VIEWS)[number]) {
@@ -75,15 +75,15 @@ it('the approval on the page of a suspended node keeps its zone and labels', asy
   expect(manager().nodes.inspect(node.id)).toMatchObject({ zone: 'api', labels: { name: 'node' } })
 })
 
-it.each(['operations/backup.md', 'operations/failures.md', 'reference/restores.md'])(
-  'the approval in %s admits only the nodes of its zone',
-  async (path) => {
+it.each(['When something breaks', 'What to check after a restore'])(
+  'the approval in "%s" admits only the nodes of its zone',
+  async (heading) => {
     const { manager, join, backUp, soon, problem, isReady, read } = await openCluster()
     const restore = await backUp()
     const [node, stranger] = [await join('node'), await join('stranger', { zone: 'pay' })]
     await restore()
     expect(await follow(await problem('2 nodes wait'), 'node waiting')).toContain(node.id)
-    await follow(page(path), 'node approve --all', { ZONE: 'api' })
+    await follow(pageFrom('operations/recovery.md', heading), 'node approve --all', { ZONE: 'api' })
     await soon('the return', () => isReady(node))
     expect([await read(node), manager().nodes.waiting()]).toMatchObject(['birch', [{ id: stranger.id }]])
   },
@@ -92,7 +92,8 @@ it.each(['operations/backup.md', 'operations/failures.md', 'reference/restores.m
 it('the checks of the page on backups end only the rights that they name', async () => {
   const { manager, backUp, warning, expectKept } = await openCluster()
   const create = async () => (await manager().tokens.create({ role: 'worker' })).id
-  const [text, ID, kept] = [page('operations/backup.md'), await create(), await create()]
+  const text = pageFrom('operations/recovery.md', 'What to check after a restore')
+  const [ID, kept] = [await create(), await create()]
   for (const name of ['former', 'kept']) await manager().joinRules.create({ ...BUILDS, name })
   await manager().secrets.grant('other', { zone: 'api' })
   await (await backUp())()

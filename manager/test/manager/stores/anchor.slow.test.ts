@@ -56,7 +56,7 @@ describe('a manager with a rollback anchor', () => {
     expect(stderr).toContain('ROLLED_BACK')
 
     const values = { '10.0.0.1:4242': '127.0.0.1:0', FILE: anchor, EPOCH: acceptanceIn(stderr)[1]! }
-    const printed = argumentsIn(page('operations/failures.md'), 'manager [^`]*--anchor', values)
+    const printed = argumentsIn(page('operations/recovery.md'), 'manager [^`]*--anchor', values)
     await sandbox.start(printed.with(printed.indexOf('--data') + 1, first.data)).wait('ready')
     expect(await names(first)).toEqual(['yesterday'])
   })

@@ -207,7 +207,7 @@ describePeer('three managers over three members of etcd', needs('etcd'), () => {
     const alone = await run(words)
     expect([alone.code, alone.stderr]).toEqual([1, expect.stringContaining('LOG_UNCONFIRMED')])
     const printed = acceptanceIn(alone.stderr)
-    expect(acceptanceIn(page('operations/failures.md').split('On etcd, add')[1]!, { EPOCH: printed[1]! })).toEqual(
+    expect(acceptanceIn(page('operations/recovery.md').split('On etcd, add')[1]!, { EPOCH: printed[1]! })).toEqual(
       printed,
     )
     const told = await cluster.sandbox.manager('m2', second.address, {
@@ -221,7 +221,7 @@ describePeer('three managers over three members of etcd', needs('etcd'), () => {
     const [{ sandbox, etcd }, [first, second, lost]] = [cluster, cluster.managers]
     await createSecret(first, 'kept')
     await lost.process.kill('SIGKILL')
-    const removal = argumentsIn(page('operations/failures.md'), 'node rm MANAGER', { MANAGER: lost.nodeId })
+    const removal = argumentsIn(page('operations/recovery.md'), 'node rm MANAGER', { MANAGER: lost.nodeId })
     expect(await first.operate(removal)).toMatchObject({ code: 0 })
     const { stdout, stderr } = await operate(['token', 'create', 'manager', '--data', first.data])
     const printed = argumentsIn(stdout + stderr, 'manager', {

@@ -16,7 +16,7 @@ import {
 
 const LIMIT = { timeout: BUILD_LIMIT_MS }
 const PATIENCE = { timeout: 60_000, interval: 500 }
-const [building = '', running = ''] = readPage('manager/operations/docker.md').split('## Start the manager')
+const [building = '', running = ''] = readPage('../manager/examples/recipes/docker.md').split('## Start the manager')
 
 describePeer(
   'the images of a manager and of a worker',
@@ -119,7 +119,7 @@ describePeer(
           await run('start_postgres && start_kubernetes')
           // The database has a private CA, so the page's row on that applies.
           await follow(
-            readPage('manager/operations/kubernetes.md')
+            readPage('../manager/examples/recipes/kubernetes.md')
               .replace('sslmode=verify-full', '$&&sslrootcert=/run/manager/ca.pem')
               .replace('--from-file postgres-url', '$& --from-file /etc/ssl/private/ca.pem'),
           )

@@ -10,7 +10,7 @@ import type { OperatorIdentityAnswer } from '../../../packages/contract/src/answ
 import { createIdentityFile } from '../../../packages/operator/src/identity-file.ts'
 import { type Manager, run, Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { answerOf, refusalCode } from '../../cluster/support/operator-command.ts'
-import { argumentsIn, page } from '../../docs/hints/calls.ts'
+import { argumentsIn, recipe } from '../../docs/hints/calls.ts'
 
 const PIN = 'marked-pin-0815'
 const TEST_MS = 60_000
@@ -79,7 +79,7 @@ describePeer('an orchestrator whose root key is in a token', lacksSoftHsm(), () 
     await plain.process.kill('SIGTERM')
     const manager = await sandbox.manager('moving', plain.address, { more: options('moving') })
     expect((await ca(manager)).rootKey).toBe('log')
-    expect((await rotated(manager, argumentsIn(page('operations/hsm.md'), 'root rotate'))).rootKey).toBe('hsm')
+    expect((await rotated(manager, argumentsIn(recipe('hsm.md'), 'root rotate'))).rootKey).toBe('hsm')
     expect(await manager.call('secret/ls')).toMatchObject([{ name: 'kept' }])
     await expect
       .poll(async () => await manager.call('node/ls'))

@@ -29,7 +29,7 @@ describePeer('the installation', lacksPackage(), () => {
     ['docs/operations/deploy.md', '@leastwise/secrets'],
     ['docs/manager/tutorial.md', 'leastwise'],
     ['docs/manager/guides/web-frameworks.md', 'leastwise'],
-    ['docs/manager/operations/docker.md', 'leastwise'],
+    ['manager/examples/recipes/docker.md', 'leastwise'],
     ['docs/operations/upgrades.md', 'leastwise'],
     ['manager/examples/web-app/README.md', 'leastwise'],
   ])('of %s adds %s from its file, and keeps the project', { timeout: BUILD_LIMIT_MS }, async (page, name) => {

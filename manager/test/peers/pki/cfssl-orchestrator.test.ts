@@ -18,12 +18,12 @@ import type { NewTokenAnswer } from '../../../packages/contract/src/answers/toke
 import { type Manager, run, Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { contentOfKeyFile } from '../../cluster/support/key-file-of-a-process.ts'
 import { answerOf, operate, refusalCode } from '../../cluster/support/operator-command.ts'
-import { argumentsIn, fillIn, page } from '../../docs/hints/calls.ts'
+import { argumentsIn, fillIn, recipe } from '../../docs/hints/calls.ts'
 
 const pemOfKey = (key: Uint8Array): string =>
   `-----BEGIN PRIVATE KEY-----\n${Buffer.from(key).toString('base64')}\n-----END PRIVATE KEY-----\n`
 
-const PAGE = page('operations/external-ca.md')
+const PAGE = recipe('cfssl.md')
 const TOKEN_KEY = '0123456789abcdef0123456789abcdef'
 const CONFIG = {
   signing: {

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createUnlockKey, type Manager, openNode } from '@leastwise/cluster'
 import { POSTGRES_SCHEMA, postgresLog } from '@leastwise/cluster/postgres'
@@ -326,11 +326,11 @@ describePeer('faults of PostgreSQL', needs('initdb', 'pgbouncer'), () => {
 
     it('the rights in the manual are enough for a replica, and keep other roles out', async () => {
       const { open, database, joinWorker } = await replicasOn(postgres)
-      const manual = readFileSync(join(import.meta.dirname, '../../../../docs/manager/operations/postgres.md'), 'utf8')
+      const manual = readPage('../manager/examples/recipes/postgres-rights.md')
       await database.admin('CREATE ROLE replicas LOGIN')
       await database.admin(`CREATE SCHEMA leastwise; SET LOCAL search_path = leastwise; ${POSTGRES_SCHEMA}
         ${/```sql.*\n([^`]+)```/.exec(manual)?.[1]}`)
-      const [policy] = /CREATE POLICY [^`]+/.exec(readPage('manager/reference/postgres.md'))!
+      const [policy] = /CREATE POLICY [^`]+/.exec(manual)!
       for (const table of ['_keys', '_counter', '_leases'])
         await database.admin(`ALTER TABLE leastwise.leastwise${table} ENABLE ROW LEVEL SECURITY;
           ${policy.replace('_keys', table)}`)

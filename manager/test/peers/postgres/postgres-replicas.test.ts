@@ -11,11 +11,11 @@ import { until } from '../../../../test/support/until.ts'
 import { VERSION } from '../../../packages/contract/src/system/version.ts'
 import { Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { operate } from '../../cluster/support/operator-command.ts'
-import { argumentsIn, page } from '../../docs/hints/calls.ts'
+import { argumentsIn, page, recipe } from '../../docs/hints/calls.ts'
 import { replicasContract } from '../../ports/replicas.ts'
 import { replicasOn, secretNames, untilReady } from '../support/replicas.ts'
 
-const PAGE = page('operations/postgres.md')
+const PAGE = page('operations/storage.md')
 
 const refusalOf = async (work: Promise<unknown>): Promise<unknown> => await work.catch((error: unknown) => error)
 
@@ -47,7 +47,9 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer', 'psql'), () 
     await database.query(
       'GRANT USAGE ON SCHEMA leastwise TO pg_monitor; GRANT SELECT ON leastwise.leastwise_keys TO pg_monitor',
     )
-    const calls = PAGE.match(/(?<=`)\\d[^`]*/g)!.flatMap((call) => ['-c', call])
+    const calls = recipe('postgres-rights.md')
+      .match(/(?<=`)\\d[^`]*/g)!
+      .flatMap((call) => ['-c', call])
     const shown = execFileSync(program('psql'), ['-X', ...calls, database.url], { encoding: 'utf8' })
     expect(shown).toMatch(/pg_monitor=U.*leastwise_keys.*pg_monitor=r/s)
   })
@@ -115,7 +117,7 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer', 'psql'), () 
     expect(backup).toMatchObject({ code: 0 })
     const values = { 'manager.backup': file, DIGEST: /[0-9a-f]{64}/.exec(backup.stdout)![0] }
     vi.stubEnv('LEASTWISE_POSTGRES_URL', target.database.url)
-    const restore = argumentsIn(page('operations/failures.md'), 'restore manager.backup --postgres', values)
+    const restore = argumentsIn(page('operations/recovery.md'), 'restore manager.backup --postgres', values)
     expect(await operate(restore)).toMatchObject({ code: 0 })
     const restored = await target.open({ unlockKey })
     expect(restored.nodes.list()).toMatchObject([{ id: manager.id }])
@@ -127,7 +129,7 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer', 'psql'), () 
     vi.stubEnv('LEASTWISE_UNLOCK_KEY', `${next},${unlockKey}`)
     expect((await leastwise('autolock', 'rotate')).stderr).toMatch(/^leastwise: REPLICA_LACKS_KEY/)
     await restored.close()
-    const rotate = /The command is `(.*?)`/.exec(PAGE)![1]!.split(' ')
+    const rotate = /The command is `(.*?)`/.exec(page('operations/keys.md'))![1]!.split(' ')
     expect(JSON.parse((await operate([...rotate, '--json'])).stdout)).toEqual({ autolock: true })
     const { code, stdout } = await operate(rotate)
     expect([code, stdout.includes('Roll it out alone'), stdout.includes('SWMKEY')]).toEqual([0, true, false])

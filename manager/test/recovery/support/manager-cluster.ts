@@ -66,19 +66,19 @@ export async function openManagerCluster(more: ManagerOptions<Record<string, nev
       if (typeof next === 'string') throw new Error(`the renewal has failed with ${next}`)
       return next
     },
-    /** Follows "A worker of the manager", and returns the list of its first step. */
+    /** Follows "A worker", and returns the list of its first step. */
     removeWorker: async (NODE: string): Promise<string> => {
-      const step = runbook('A worker of the manager')
+      const step = runbook('A worker')
       const listed = await step('node blast-radius NODE --change', { NODE })
       for (const [, id] of listed.matchAll(/token revoke (\w+)/g)) await manager.tokens.revoke(id!)
       for (const [, name] of listed.matchAll(/secret update (\S+)/g)) await manager.secrets.update(name!, 'new')
       expect(await step('node blast-radius NODE', { NODE })).not.toContain('secret update')
       return listed
     },
-    /** Follows "The unlock key of the manager". */
+    /** Follows "The unlock key". */
     changeUnlockKey: async (): Promise<void> => {
       if (more.store === undefined) {
-        unlockKey = /SWMKEY\S+/.exec(await runbook('The unlock key of the manager')('autolock rotate'))![0]
+        unlockKey = /SWMKEY\S+/.exec(await runbook('The unlock key')('autolock rotate'))![0]
         return
       }
       const next = createUnlockKey()

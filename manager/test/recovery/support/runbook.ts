@@ -16,7 +16,7 @@ export async function leastwise(words: readonly string[], input = ''): Promise<s
  * Returns a function that runs the commands of one section of a page, with values for their placeholders.
  * It fails if the section lacks a command, or has the commands in another order.
  */
-export function openRunbook(heading: string, flags: readonly string[], page = 'after-a-leak.md') {
+export function openRunbook(heading: string, flags: readonly string[], page = 'keys.md') {
   let rest = readFileSync(join(OPERATIONS, page), 'utf8').split(`# ${heading}\n`)[1]!.split('\n#')[0]!
   return async (command: string, values: Readonly<Record<string, string>> = {}): Promise<string> => {
     const quoted = `\`leastwise ${command}\``
