@@ -98,9 +98,12 @@ describe('a JSON file', () => {
     ['{\n"a": hunter2\n}', 'a value is missing or wrong in line 2'],
     ['{"a": 1,\n"a": 2}', 'a member appears twice in line 2'],
     ['{"a": 01}', 'a value is missing or wrong in line 1'],
-    ['', 'a value is missing or wrong in line 1'],
   ])('with the text %j is refused by its line, and is not quoted', (text, problem) => {
     expect(() => checkJsonText(text, 'the file')).toThrow(new RegExp(`^the file is not JSON: ${problem}; correct it$`))
+  })
+
+  it('is called empty if it has only white space', () => {
+    expect(() => checkJsonText('\r\n', 'the file')).toThrow('the file is empty')
   })
 
   it('may have each kind of number', () => {

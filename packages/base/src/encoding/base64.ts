@@ -4,7 +4,7 @@ import { inThisRealm } from './bytes.ts'
 /** The library's error is dropped, because it quotes a character of the text, which may be a secret. */
 function decodeOrNull(coder: typeof base64, text: string): Uint8Array<ArrayBuffer> | null {
   try {
-    return coder.decode(text) as Uint8Array<ArrayBuffer>
+    return coder.decode(text)
   } catch {
     return null
   }

@@ -5,4 +5,4 @@ import { inThisRealm } from './bytes.ts'
 export const formatHex = (bytes: Uint8Array): string => hex.encode(inThisRealm(bytes))
 
 /** Decodes hex in either case. The caller has checked the text, because the library's error would quote a part of it. */
-export const parseHex = (text: string): Uint8Array<ArrayBuffer> => hex.decode(text) as Uint8Array<ArrayBuffer>
+export const parseHex = (text: string): Uint8Array<ArrayBuffer> => hex.decode(text)

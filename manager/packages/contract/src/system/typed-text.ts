@@ -22,6 +22,7 @@ export const decodeTextFile = (bytes: Uint8Array, name: string): string =>
  * @throws ClusterError `USAGE` with the line of the mistake. Unlike that of `JSON.parse`, the message quotes nothing.
  */
 export function checkJsonText(text: string, name: string): void {
+  if (text.trim() === '') throw new ClusterError('USAGE', `${name} is empty; give JSON`)
   parseStrictJson(text, {
     maxDepth: MAX_JSON_DEPTH,
     refuse: (problem) => new ClusterError('USAGE', `${name} is not JSON: ${problem}; correct it`),
