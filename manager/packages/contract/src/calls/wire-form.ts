@@ -52,8 +52,7 @@ const hasBytesField = (operation: AnyOperation): boolean =>
   listOperationFields(operation).some(([, { kind }]) => kind === 'bytes')
 
 /** Whether the operation's fields are sent in the query string, and not in the body. */
-export const hasFieldsInQuery = (operation: AnyOperation): boolean =>
-  operation.inQuery === true || hasBytesField(operation)
+const hasFieldsInQuery = (operation: AnyOperation): boolean => operation.inQuery === true || hasBytesField(operation)
 
 /** Converts the input of an operation to its request. */
 export function encodeRequest<Input>(
@@ -91,7 +90,7 @@ function parseBody(bytes: Uint8Array): ReadonlyMap<string, unknown> {
 }
 
 /** Whether a field name is safe to repeat in a message. Any other string may be a misplaced secret. */
-export const isSafeToEcho = (name: string): boolean => /^[A-Za-z]{1,24}$/.test(name)
+const isSafeToEcho = (name: string): boolean => /^[A-Za-z]{1,24}$/.test(name)
 
 /**
  * Refuses a field that the operation does not know. An unknown field is often meant to set a limit, and without this

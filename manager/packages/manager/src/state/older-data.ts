@@ -1,5 +1,5 @@
-// Reads what earlier releases have stored. An event is converted once, when it is decoded. Where the stored data lacks a
-// fact, a function here derives it from the rest of the state.
+// Reads what earlier releases have stored. An event is converted once, when it is decoded. Where the stored data lacks
+// a fact, a function here derives it from the rest of the state.
 
 import type { AuditRecord } from '@leastwise/contract'
 import { inspectSecret } from '@leastwise/secrets/internal'
