@@ -1,4 +1,4 @@
-# Publishes the seven tarballs of a pushed tag, with provenance. docs/contributing/releasing.md has the steps.
+# Publishes the seven tarballs of a pushed tag, with provenance. docs/contributing/README.md has the steps.
 # This workflow is checked with actionlint, and has not run on GitHub yet.
 name: Release
 

@@ -1,4 +1,4 @@
-// Fuzzes our own parsers, with the targets of `test/fuzz` and `manager/test/fuzz`. See docs/contributing/fuzzing.md.
+// Fuzzes our own parsers, with the targets of `test/fuzz` and `manager/test/fuzz`. See docs/contributing/tests.md.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'

@@ -1,4 +1,4 @@
-// Writes docs/manager/reference/events.md and the list of background jobs from the types of the events. With --check it writes nothing and fails when the page is not current.
+// Writes docs/manager/reference/events.md from the types of the events and of the background jobs. With --check it writes nothing and fails when the page is not current.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
@@ -80,22 +80,15 @@ function rowsOf(union, tag = 'event') {
   })
 }
 
-const JOB_FAILURES = `## Background jobs
-
-The event \`background-failed\` names [a job](../contributing/background-jobs.md) and a code. Look the code up in the [errors](errors.md). A code such as \`ENOSPC\` comes from the operating system.
-`
-
-function jobsPage() {
+function jobsSection() {
   const union = unionIn(JOBS, 'JobName')
   const rows = union.types.map((member, at) => [
     `\`${member.literal.text}\``,
     sentenceBefore(union.types[at - 1]?.end ?? union.pos, member),
   ])
-  return `<!-- npm run generate makes this page from the type JobName. -->
+  return `## Background jobs
 
-# Background jobs
-
-A manager runs these jobs. The [event](../reference/events.md) \`background-failed\` names the job that failed, and the code of its error. It has no message, because the message of an error can contain a secret.
+A manager runs these jobs. The event \`background-failed\` names the job that failed, and the code of its error. It has no message, because the message of an error can contain a secret. Look the code up in the [errors](errors.md). A code such as \`ENOSPC\` comes from the operating system.
 
 ${table(['job', 'what it does'], rows)}
 `
@@ -105,5 +98,4 @@ const sections = Object.entries(SECTIONS).map(
   ([name, heading]) =>
     `## ${heading}\n\n${table(['event', 'what has happened', 'facts'], rowsOf(unionIn(SOURCE, name)))}\n`,
 )
-writePage('docs/manager/contributing/background-jobs.md', jobsPage())
-writePage('docs/manager/reference/events.md', [INTRO, ...sections, JOB_FAILURES, METRICS].join('\n'))
+writePage('docs/manager/reference/events.md', [INTRO, ...sections, jobsSection(), METRICS].join('\n'))

@@ -5,12 +5,12 @@ import { expect, it } from 'vitest'
 
 const root = join(import.meta.dirname, '../../..')
 
-it('each fault that is planted for the simulation has its place in the sources, and a row in the simulation’s page', () => {
+it('each fault that is planted for the simulation has its place in the sources, and a row in the page on tests', () => {
   const output = execFileSync(process.execPath, [join(root, 'tools/mutation/plant-faults.mjs'), '--check'], {
     encoding: 'utf8',
   })
   const names = output.trim().split('\n')
-  const guide = readFileSync(join(root, 'docs/contributing/simulation.md'), 'utf8')
+  const guide = readFileSync(join(root, 'docs/contributing/tests.md'), 'utf8')
   expect(names.length).toBeGreaterThanOrEqual(12)
   expect(names.filter((name) => !guide.includes(`| \`${name}\` |`))).toEqual([])
 })

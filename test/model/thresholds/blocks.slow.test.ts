@@ -1,5 +1,5 @@
 // Runs one program on both sides of each size or count at which a block changes its way.
-// `docs/contributing/thresholds.md` lists them.
+// `docs/contributing/tests.md` has the rule.
 
 import { join } from 'node:path'
 import { createCsr } from '@leastwise/identity'

@@ -1,5 +1,5 @@
 // Runs one program on both sides of each size or count at which a journal changes its way.
-// `docs/contributing/thresholds.md` lists them.
+// `docs/contributing/tests.md` has the rule.
 
 import { generateUnlockKey, memoryStore, openJournal } from '@leastwise/raftlog/node'
 import { expect, it } from 'vitest'

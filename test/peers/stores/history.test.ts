@@ -1,4 +1,4 @@
-// The history checker. docs/contributing/simulation.md describes it and its variables.
+// The history checker. docs/contributing/tests.md describes it and its variables.
 import { expect, it } from 'vitest'
 import { checkHistory } from '../../history/check-history.ts'
 import { DATABASES } from '../../history/databases.ts'

@@ -1,5 +1,5 @@
 // The private and undocumented members of Node and socket.io that this package uses.
-// docs/contributing/private-fields.md says what happens without each.
+// docs/contributing/audit.md says what happens without each.
 
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http'
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2'

@@ -1,4 +1,4 @@
-/** The names of the laws. `docs/contributing/simulation.md` states each law. */
+/** The names of the laws. `docs/contributing/tests.md` states each law. */
 const SHARED_LAWS = ['eviction', 'identity', 'recovery', 'remedy', 'renewal'] as const
 /** Only a node of the blocks has a task that runs all the time, and only their events are checked. */
 export const LAWS_OF_BLOCKS = [...SHARED_LAWS, 'clean-events', 'logged-delivery', 'task'] as const

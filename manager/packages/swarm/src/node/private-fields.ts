@@ -1,5 +1,5 @@
 // The private members of Node, Bun and Deno that this package uses.
-// docs/contributing/private-fields.md says what happens without each.
+// docs/contributing/audit.md says what happens without each.
 
 import type { Server } from 'node:tls'
 

@@ -27,7 +27,8 @@ import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 // - file modes: Bit 16 of a secret file's `mode` says that the task has asked for the mode `0400`. Without it, a
 //   container's file with that mode and no owner gets `0444`. Docker engines never get this bit.
 // - abilities: A node lists what it can run in its label `leastwise.abilities`, and sends a change with a heartbeat.
-//   Only such a node gets the container labels `leastwise.handler` and `leastwise.timeout` (milliseconds).
+//   Only such a node gets the container labels `leastwise.handler` and `leastwise.timeout` (milliseconds). A
+//   manager of Leastwise gives no task to a node without this label, whose value is for example `worker programs`.
 // - version: A node names the version of its package in its label `leastwise.version`.
 // - copies: A worker with the word `copy-facts` in its label `leastwise.engine` gets the container label
 //   `leastwise.copy`. It is a JSON object, for example with the ids of the volumes that the copy must find.

@@ -13,7 +13,7 @@ import { MAX_SECRET_REPORTS } from './limits.ts'
 // - with a status: Up to 100 secret reports can travel in `UpdateTaskStatus`. If the answer does not say that they were
 //   accepted, the node sends them again with `SecretReports/Report`.
 // - wiped secrets: A secret report `wiped` with the secret id `all` stands for every version that the task holds. A
-//   worker sends it for a task of an earlier worker process. Managers before 0.3 pass over it.
+//   worker sends it for a task of an earlier worker process.
 
 /** Encodes a node's report about one version of a secret. */
 export const encodeSecretReport = ({ taskId, secretId, version, state, at, reason }: SecretReport): WireReport =>

@@ -7,7 +7,7 @@
 // - target: `leastwise-NAME 4 reserved ID` and LF, as the whole file or as the only record. `ID` is a random UUID
 // - source: `leastwise-NAME 4 moved ID.PROOF` and LF, before the file's unchanged content or as the last record
 // - `PROOF`: a random UUID for each source. In a store, `ID.PROOF` becomes the `id` of the state that has arrived
-// - version: With `4`, release 0.10 reports a later version, and advises no restore
+// - version: `4`, which no state has. So a release without moves reports a later version, and advises no restore
 
 const MARKER = /^leastwise-(ca|secrets|tokens) 4 (?:reserved ([0-9a-f-]{36})\n$|moved ([0-9a-f-]{36}\.[0-9a-f-]{36})\n)/
 const MAX_MARKER_BYTES = 128

@@ -1,5 +1,5 @@
 // The private members of Connect that this package uses.
-// docs/contributing/private-fields.md says what happens without each.
+// docs/contributing/audit.md says what happens without each.
 
 import type { ClientHttp2Session } from 'node:http2'
 import type { Http2SessionManager } from '@connectrpc/connect-node'

@@ -10,7 +10,7 @@ import { readClientChain } from './shown-by.ts'
 export interface ClientChains {
   /** Takes a socket during its handshake. */
   readonly watchSocket: (socket: TLSSocket) => void
-  /** Only the event `keylog` gives every socket during its handshake; see docs/contributing/private-fields.md. */
+  /** Only the event `keylog` gives every socket during its handshake; see docs/contributing/audit.md. */
   readonly watchServer: (server: Server) => void
 }
 

@@ -22,7 +22,7 @@ import { BUFFER_CODEC } from './buffer-codec.ts'
 // - tag: the worker sends it back as `after`: a hash of the ids of its grants and of the versions of its values, a dot,
 //   and the number of the list of evictions. It is `null` for a node that the CA does not know
 // - held: `tag`, with the mark of the list after the first 14 digits of the hash. A worker that has accepted the list
-//   sends it in place of `tag`. Both have one form, because an application may check it. Release 0.7 does not use it
+//   sends it in place of `tag`. Both have one form, because an application may check it
 // - evictions: the result of `ca.evictions()`. If `after` has the mark of a recent list, it only continues that list
 // - set: the text of `encodeAssignmentSet` for a complete set. It is absent if `after` has the same hash, or `tag` is
 //   `null`. The `id` of a task is that of its grant, and `taskId` is the application's. A poll with `cursor` may get an
