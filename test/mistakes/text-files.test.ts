@@ -52,7 +52,13 @@ const READERS: readonly Reader[] = [
   [
     'the unlock key of a journal',
     unlockKey,
-    (file) => openJournal({ directory: tempDir(), initial: 0, evolve: (count: number) => count, unlockKey: file }),
+    (file) =>
+      openJournal({
+        directory: tempDir(),
+        initial: 0,
+        evolve: (count: number) => count,
+        unlockKey: Buffer.from(file).toString(),
+      }),
   ],
   [
     'the passphrase of a log',
