@@ -81,7 +81,7 @@ export type SessionMessage = Message<"docker.swarmkit.v1.SessionMessage"> & {
   managers: WeightedPeer[];
 
   /**
-   * The [shared keys](../../manager/guides/connections.md#shared-keys-for-gossip) of the network layer, if the cluster has some.
+   * The [shared keys](../../guides/connections.md#shared-keys-for-gossip) of the network layer, if the cluster has some.
    *
    * @generated from field: repeated docker.swarmkit.v1.EncryptionKey network_bootstrap_keys = 4;
    */
