@@ -4,6 +4,7 @@ import { join, relative, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { pages as writtenPages } from '../../../../test/docs/manual-pages.ts'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
 
 const ROOT = resolve(import.meta.dirname, '../../../..')
@@ -24,6 +25,8 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     const args = ['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND']
     browser = await chromium.launch({ executablePath: program('chromium'), args })
     page = await browser.newPage()
+    // On a busy machine, Mermaid loads for longer than the default of 30 seconds.
+    page.setDefaultTimeout(120_000)
     page.on('request', (request) => {
       if (/^(https?|wss?):/.test(request.url())) faults.push(request.url())
     })
@@ -49,12 +52,12 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
         })
         .map(([, , target]) => `${file}: ${target}`),
     )
-    expect(pages.size).toBeGreaterThan(100)
+    expect(pages.size).toBeGreaterThanOrEqual(writtenPages.size)
     expect(broken).toEqual([])
   })
 
   it('draws a diagram, and understands all others', async () => {
-    await show(urlOf('index.html'))
+    await show(urlOf('docs/concepts.html'))
     await page.locator('.mermaid svg').waitFor()
 
     // Loading Mermaid takes a second, so this one page parses the diagrams of all pages.
@@ -63,7 +66,8 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
       const text = new DOMParser().parseFromString(html, 'text/html').body.textContent
       return mermaid.parse(text).then(() => [], () => [text])
     })).then((lists) => lists.flat())`)
-    expect(diagrams.length).toBeGreaterThan(10)
+    const written = [...writtenPages.values()].flatMap((text) => text.match(/^```mermaid$/gm) ?? [])
+    expect(diagrams).toHaveLength(written.length)
     expect(refused).toEqual([])
   })
 
