@@ -117,7 +117,8 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     ['docs/README', 'docs/guides/ca.html'],
     ['docs/manager/README', 'docs/manager/tutorial.html'],
   ])('has the chapters of %s.md in its navigation', async (index, start) => {
-    const chapters = readFileSync(join(ROOT, `${index}.md`), 'utf8').match(/(?<=^## ).+(?=\n\n- \[)/gm) ?? []
+    const chapters: readonly string[] =
+      readFileSync(join(ROOT, `${index}.md`), 'utf8').match(/(?<=^## ).+(?=\n\n- \[)/gm) ?? []
     await show(urlOf(start))
     await page.locator('#tsd-nav-container a').first().waitFor()
     const entries = await page.locator('#tsd-nav-container a').allTextContents()
