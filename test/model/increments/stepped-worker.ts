@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { globalAgent } from 'node:https'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Clock, errorCodeOf } from '@leastwise/base'
-import { IDENTITY_LINK, type IdentityLink } from '@leastwise/base/node'
+import { IDENTITY_LINK } from '@leastwise/base/node'
 import type { ReceivedTask, receiveSecrets } from '@leastwise/secrets/node'
 import { mockIdentityLink } from '../../secrets/node/mock-links.ts'
 

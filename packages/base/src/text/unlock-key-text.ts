@@ -25,6 +25,8 @@ export function decodeUnlockKey(
       'the unlock key has a version other than 1; use the release that made it',
     )
   if (text === '') throw malformed('it is empty')
+  // The advice to get a first key would invite the user to overwrite a good one.
+  if (text.includes('\0')) throw malformed('it has a zero byte')
   if (!text.startsWith(PREFIX))
     throw malformed(`it does not start with ${PREFIX}`, ', or get a first key from generateUnlockKey()')
   const expected = PREFIX.length + KEY_CHARS

@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 import { hosts, serveHost, visit } from '../../hosts/support.ts'
-import { closedAtEnd, listen, memoryCa, wrong } from '../support.ts'
+import { closedAtEnd, listen } from '../support.ts'
 import { openServer, watchWarnings } from './support.ts'
 
 it('an evicted machine with a token stays evicted, until it does what the warning says', async () => {
