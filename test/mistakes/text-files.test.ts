@@ -86,3 +86,8 @@ it('a mistake in signed JSON is named by its line', () => {
   expect(() => readObject(Buffer.from('{\r\n"a": 1\r\n"b": 2}'))).toThrow('a } is missing in line 3')
   expect(() => readObject(Buffer.from('{\n"a": 1.5}'))).toThrow('not an integer in line 2')
 })
+
+it('an unlock key in UTF-16 gets no advice to make a new one, which would replace the good key', () => {
+  const file = Buffer.from(unlockKey, 'utf16le')
+  expect(() => parseUnlockKey(file)).toThrow(/zero byte; copy the whole key as it was printed; .* must be UTF-8$/)
+})
