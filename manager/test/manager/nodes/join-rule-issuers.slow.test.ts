@@ -11,6 +11,8 @@ import {
   admitsJobsOfStrangers,
   checkGitHubEvent,
 } from '../../../packages/manager/src/nodes/join-rules/github-events.ts'
+import { buildSetJoinRuleCommands } from '../../../packages/manager/src/operations/join-rule-operations.ts'
+import { emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import {
   type JoinRuleEvent,
   joinRulesStatePart,
@@ -136,6 +138,17 @@ describe('a join rule', () => {
     expect(checked).toThrowCode('JOIN_JWT_REJECTED')
     const { initial, evolve, history } = joinRulesStatePart
     expect([...history(events.reduce(evolve, initial))]).toEqual(expect.arrayContaining([...events]))
+  })
+
+  it('for a workflow that release 0.4 has stored keeps its check of events when it is created again', () => {
+    const claims = { repository_id: '4711', environment: 'production' }
+    const rule = { name: 'deploy', issuer: ISSUER, claims, maxNodes: 100, createdAt: 1 }
+    const event = { type: 'join-rule-set', rule: { ...rule, checksGitHubEvent: true } } as const
+    const state = evolveCluster(emptyCluster, { part: 'joinRules', event })
+    expect(buildSetJoinRuleCommands(state, rule)).toEqual([])
+    expect(buildSetJoinRuleCommands(state, { ...rule, maxNodes: 3 })).toMatchObject([
+      { command: { rule: { maxNodes: 3, checksGitHubEvent: true } } },
+    ])
   })
 
   it('is created with a warning for each unusable file, and for each option that a second call resets', async () => {

@@ -34,7 +34,7 @@ import { listMadeBy, planMakerRecord } from './rights/made-credentials.ts'
 const MAX_JOIN_RULES = 256
 
 const OPEN_RULE_WARNING =
-  'the rule also admits GitHub jobs that a stranger can start, such as by pull_request_target; to refuse them, create it again when all managers run release 0.4 or later'
+  'the rule also admits GitHub jobs that a stranger can start, such as by pull_request_target; to refuse them, create it again'
 
 const NAMED_WORKFLOW_WARNING =
   'the rule admits every event of its workflow or environment; if a stranger can cause one, such as pull_request_target, remove the rule and create it with the claim event_name'
@@ -84,7 +84,8 @@ const listResetOptions = (before: JoinRule | null, after: JoinRule, given: NewJo
 const withGitHubEventCheck = (rule: JoinRule): JoinRule =>
   isGitHubRuleWithoutEvent(rule) && !namesGitHubWorkflow(rule) ? { ...rule, checksGitHubEvent: true } : rule
 
-function buildSetJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly ClusterCommand[] {
+/** Returns the commands that create a rule, or change the stored one. A repetition gives none. */
+export function buildSetJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly ClusterCommand[] {
   const before = lookUpEntry(joinRules.rules, rule.name)
   if (before === null) {
     if (countJoinRuleNodes(joinRules, rule.name) > 0)
@@ -120,7 +121,9 @@ function buildSetJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): 
       'JOIN_RULE_EXISTS',
       'a rule of this name differs in reusableJwts (--reusable-jwts); remove it, or choose another name',
     )
-  const next = { ...rule, createdAt: before.createdAt }
+  // A stored check of GitHub's events stays. Release 0.4 has also given it to a rule that names its workflow.
+  const storedCheck = before.checksGitHubEvent === true ? { checksGitHubEvent: true as const } : {}
+  const next = { ...rule, ...storedCheck, createdAt: before.createdAt }
   return isDeepStrictEqual(before, next) ? [] : [{ part: 'joinRules', command: { type: 'set', rule: next } }]
 }
 
