@@ -83,6 +83,7 @@ describe('Docker engines, and nodes that do not report what they can run', () =>
       expect(() => choose(work)).toThrowCode('NO_NODE_READY')
       expect(name(2, work)).toThrow('does not report what it can run')
     }
+    expect(() => choose({ timeoutMs: 1000 })).toThrow(/can run programs; .* --allow-no-isolation$/)
     expect(name(1, { image: 'mariadb' })).not.toThrow()
     expect(name(1, { image: 'mariadb', timeoutMs: 1000 })).toThrowCode('NO_NODE_READY')
   })

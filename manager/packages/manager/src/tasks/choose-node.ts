@@ -35,21 +35,12 @@ const pickLessLoadedNode = (a: CandidateNode | null, b: CandidateNode): Candidat
 /**
  * Returns the text for an error message: the ability that a task needs from a node, and how to provide that ability.
  */
-function describeRequiredAbility({
-  handler,
-  identity,
-  image,
-  spec,
-  timeoutMs,
-}: TaskFieldsRequiringNodeAbilities): string {
+function describeRequiredAbility({ handler, image, spec }: TaskFieldsRequiringNodeAbilities): string {
   if (image !== undefined) return 'containers; start a worker with --containers'
   if (handler !== undefined) return `the function ${handler}; register it with node.run('${handler}', fn)`
-  const work =
-    spec === undefined
-      ? 'programs; let a worker join that can. An agent cannot. A worker without root needs user namespaces, or --allow-no-isolation'
-      : "a spec without a handler; that needs node.run(fn) on a node without content trust. With content trust, a function needs a name: use node.run('NAME', fn) and the handler NAME"
-  if (identity !== undefined) return `${work}. An identity needs a worker of release 0.3 or later`
-  return timeoutMs === undefined ? work : `${work}. A time limit needs a worker of release 0.3 or later`
+  return spec === undefined
+    ? 'programs; let a worker join that can. An agent cannot. A worker without root needs user namespaces, or --allow-no-isolation'
+    : "a spec without a handler; that needs node.run(fn) on a node without content trust. With content trust, a function needs a name: use node.run('NAME', fn) and the handler NAME"
 }
 
 /** A caller of one zone does not learn whether other zones have workers. */
