@@ -189,6 +189,14 @@ describe('the hint with trust renew', { timeout: 60_000 }, () => {
   })
 })
 
+it('the hint after the renewal of a pinned key prints the new key', { timeout: 60_000 }, async () => {
+  const { manager, provoke } = await openOperator()
+  const pinned = await run('node pin')
+  const renewed = await follow(await provoke(`node renew ${manager.id}`, 'another key'), 'node pin')
+  expect(renewed).not.toBe(pinned)
+  expect(await run('node pin')).toBe(renewed)
+})
+
 describe('the hint for a missing key', { timeout: 60_000 }, () => {
   it('adds a zone', async () => {
     const { rescue, values, provoke, expectHealthy } = await openOperator()

@@ -32,7 +32,7 @@ const formatRetirementNotice = ({ steps }: NodeLossAnswer): string | null =>
 export const formatPinnedKeyReplacedNotice = ({ unpinned }: UnpinningAnswer): string | null =>
   unpinned === undefined
     ? null
-    : 'this manager has another key now; sign what leastwise node pin prints, or workers that ask their operators do not believe it'
+    : 'this manager has another key now; run leastwise node pin, and sign what it prints, or workers that ask their operators do not believe it'
 
 export const nodeCommands: readonly OperatorCommand[] = [
   defineCommand(promoteNode, {
