@@ -260,7 +260,9 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     expect(() => manager.acceptSocket(client, { labels: { url: 'a' } })).toThrow(/accepted before/)
     const queueing = io('http://127.0.0.1', { autoConnect: false, retries: 3 })
     expect(() => manager.acceptSocket(queueing, { labels: { url: 'a' } })).toThrow(/option retries/)
-    await expect(openDialedAgent({ directory: tempDir(), onEvent: 7 as never })).rejects.toThrow(/onEvent is/)
+    await expect(openDialedAgent({ directory: tempDir(), onEvent: 7 as never })).rejects.toThrow(
+      /onEvent must be a function/,
+    )
     await expect(dialed.managerOf(null as never)).rejects.toThrow(/no socket/)
     await expect(dialed.join(socket, 7 as never)).rejects.toThrow(/join: token is/)
     await expect(openDialedAgent({ token: '' } as never)).rejects.toThrow(/has no option "token"/)

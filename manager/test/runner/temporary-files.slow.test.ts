@@ -211,5 +211,5 @@ it('gives an ephemeral task without isolation a temporary home', requires('POSIX
 
 it('refuses an option ephemeral that is no boolean', async () => {
   const options = { directory: tempDir(), managers: ['127.0.0.1:1'], ephemeral: 'no' as unknown as boolean }
-  await expect(openNode(options)).rejects.toThrow('ephemeral is')
+  await expect(openNode(options)).rejects.toThrow('ephemeral must be true or false')
 })

@@ -124,7 +124,7 @@ describe('a testbed', () => {
     const startedAt = now()
     const nightly = async (): Promise<never> => {
       for (;;) {
-        await sleep(DAY_MS, stop)
+        await sleep(DAY_MS, { signal: stop.signal })
         turns.push(Math.round((now() - startedAt) / HOUR_MS))
       }
     }

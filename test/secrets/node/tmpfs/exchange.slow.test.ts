@@ -397,7 +397,7 @@ import { spawnSync } from 'node:child_process'
 import fs, { readdirSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { Secret } from './index.js'
-import { openTmpfsMount } from './node/index.js'
+import { openTmpfsMount } from './node/internal.js'
 const [root, last] = process.argv.slice(2)
 const filesOf = (values) => Object.entries(values).map(([name, text]) =>
   ({ name, uid: null, gid: null, mode: name === 'open' ? 0o444 : 0o400, value: new Secret(Buffer.from(text)) }))

@@ -18,7 +18,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { Secret } from './index.js'
-import { openTmpfsMount } from './node/index.js'
+import { openTmpfsMount } from './node/internal.js'
 const { signal } = new AbortController()
 const sh = (script, ...args) => execFileSync('sh', ['-euc', script, 'sh', ...args], { encoding: 'utf8' })
 const filesOf = (text) => ['a', 'b'].map((name) => ({ name, uid: null, gid: null, mode: 0o400, value: new Secret(Buffer.from(text)) }))

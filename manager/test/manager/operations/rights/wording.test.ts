@@ -97,7 +97,6 @@ describe('the texts for a caller with ownZoneOnly', () => {
         "services/define-service.ts name",
         "services/service-volumes.ts name",
         "state/cluster-decider.ts nodeId",
-        "state/parts/manager-list.ts nodeId",
         "tasks/identities/task-names.ts commonName",
         "tasks/task-to-its-end.ts id",
       ]
