@@ -264,7 +264,7 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
       /onEvent must be a function/,
     )
     await expect(dialed.managerOf(null as never)).rejects.toThrow(/no socket/)
-    await expect(dialed.join(socket, 7 as never)).rejects.toThrow(/join: token is/)
+    await expect(dialed.join(socket, 7 as never)).rejects.toThrow(/join: token must be a string/)
     await expect(openDialedAgent({ token: '' } as never)).rejects.toThrow(/has no option "token"/)
   })
 })
