@@ -65,6 +65,12 @@ export interface ResumableStore {
   readonly resume: () => Promise<void>
 }
 
+/** A store that can prepare its next opening. */
+export interface ClosingStore {
+  /** Saves a snapshot if that takes less time than the next opening would need to replay the entries since the last. */
+  readonly saveBeforeClose: () => Promise<void>
+}
+
 /** The functions that derive a state from a log. */
 export interface LogStoreRules<State, Command, Event> {
   readonly initial: State
@@ -94,6 +100,9 @@ const FIXED_LOG_TERM = 1n
 export const LOG_ENTRIES_BETWEEN_SNAPSHOTS = 1_000n
 /** A snapshot is also saved after this many bytes of entries, so that a few large entries cannot fill the disk. */
 const LOG_BYTES_BETWEEN_SNAPSHOTS: number = 16 * 1024 * 1024
+
+/** To replay one entry takes about as long as to save this many bytes of a snapshot. */
+const REPLAY_COST_BYTES = 1024
 
 /**
  * Whether the next snapshot is due. A snapshot is due only if the total size of the entries since the last snapshot has
@@ -148,8 +157,8 @@ interface Snapshots {
   readonly countEntry: (entry: Uint8Array) => void
   /** Returns a snapshot, and does not save it. */
   readonly take: () => Promise<Snapshot>
-  /** Saves a snapshot if one is due, and drops the entries before it. */
-  readonly saveIfDue: () => Promise<void>
+  /** Saves a snapshot if one is due, and drops the entries before it. Each entry counts with `extraBytes` more. */
+  readonly saveIfDue: (extraBytes?: number) => Promise<void>
 }
 
 /** Call it while `durable` is still at the log's last snapshot, whose size is `savedBytes`. */
@@ -184,12 +193,13 @@ function createSnapshots<State, Event>(
     countEntry: (entry) => {
       entryBytesSince += entry.length
     },
-    saveIfDue: async () => {
+    saveIfDue: async (extraBytes = 0) => {
       // When the state has shrunk, the next snapshot is due earlier, so that removed data is deleted from the disk
       // sooner.
       const removedBytes = Math.max(0, lastSnapshot.removableBytes - sizeOf(durable.state))
       const entriesSince = durable.index - lastSnapshot.index
-      if (isSaving || !isSnapshotDue(lastSnapshot.bytes - removedBytes, entriesSince, entryBytesSince)) return
+      const bytesSince = entryBytesSince + extraBytes * Number(entriesSince)
+      if (isSaving || !isSnapshotDue(lastSnapshot.bytes - removedBytes, entriesSince, bytesSince)) return
       isSaving = true
       try {
         await save()
@@ -210,7 +220,7 @@ export async function openLogStore<State, Command, Event>(
   log: StoreLog,
   rules: LogStoreRules<State, Command, Event>,
   onBroken: (error: Error) => void = () => undefined,
-): Promise<LogStore<State, Command, Event> & ResumableStore> {
+): Promise<LogStore<State, Command, Event> & ResumableStore & ClosingStore> {
   const { initial, decide, evolve, encode, replay, restore, snapshotOf, sizeOf, diskFullError } = rules
   const savedSnapshot = await log.loadSnapshot()
   const savedState = savedSnapshot === null ? initial : restore(savedSnapshot.data)
@@ -297,6 +307,10 @@ export async function openLogStore<State, Command, Event>(
       ahead = durable.state
       lastWrite = Promise.resolve()
       broken = null
+    },
+    saveBeforeClose: async () => {
+      await lastWrite
+      await snapshots.saveIfDue(REPLAY_COST_BYTES)
     },
     onChange: durable.onChange,
   }

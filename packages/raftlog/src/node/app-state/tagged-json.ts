@@ -114,9 +114,10 @@ function fromJson(json: Json): unknown {
   if (json === null || typeof json !== 'object') return json
   if (Array.isArray(json)) return json.map(fromJson)
   const keys = Object.keys(json)
-  const first = keys[0] ?? ''
-  if (keys.length === 1 && TYPE_TAGS.has(first)) return decodeTaggedValue(first, json[first] ?? null)
-  return objectFromJson(json, keys)
+  const tag = keys.find((key) => TYPE_TAGS.has(key))
+  if (tag === undefined) return objectFromJson(json, keys)
+  if (keys.length > 1) throw new SyntaxError('a tag has further fields')
+  return decodeTaggedValue(tag, json[tag] ?? null)
 }
 
 /** Each tag begins with this. Most texts have no tag, and are plain JSON. */
