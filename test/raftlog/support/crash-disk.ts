@@ -207,9 +207,15 @@ export function crashDisk(
       const inode = names.get(name)
       if (inode === undefined) return null
       const { bytes } = inode
+      let last = new Uint8Array(0)
       return {
         sizeBytes: bytes.length,
-        read: async (offset, length) => bytes.slice(offset, offset + length),
+        read: async (offset, length) => {
+          // As on a real disk, a result is valid only until the next read.
+          last.fill(0xee)
+          last = bytes.slice(offset, offset + length)
+          return last
+        },
         close: async () => undefined,
       }
     },

@@ -38,7 +38,12 @@ describe('the close of a journal in a directory', () => {
   it('stores the calls before it, and refuses those after it', async () => {
     const { journal, reopen } = await openWithEntries(1500)
     const [earlier, closed] = [journal.append(1), journal.close()]
-    const later = [journal.append(1), journal.sync(), journal.lock({ unlockKey: generateUnlockKey() }), journal.unlock()]
+    const later = [
+      journal.append(1),
+      journal.sync(),
+      journal.lock({ unlockKey: generateUnlockKey() }),
+      journal.unlock(),
+    ]
     await Promise.all(later.map(async (call) => await expect(call).rejects.toThrowCode('LOG_CLOSED')))
     await Promise.all([earlier, closed, journal.close()])
     expect(await reopen()).toEqual({ count: 1501, replayed: 0 })
@@ -58,7 +63,10 @@ describe('the close of a journal in a directory', () => {
       const refuse = async () => await Promise.reject(new Error('the disk has failed'))
       const get = (log: object, name: string | symbol): unknown =>
         isFailing && name === 'saveSnapshot' ? refuse : Reflect.get(log, name)
-      return { ...disk, log: new Proxy(Object.create(disk.log) as typeof disk.log, { get: (_, name) => get(disk.log, name) }) }
+      return {
+        ...disk,
+        log: new Proxy(Object.create(disk.log) as typeof disk.log, { get: (_, name) => get(disk.log, name) }),
+      }
     })
     const { journal, reopen } = await openWithEntries(1500)
     isFailing = true

@@ -14,7 +14,6 @@ import { appendHandle } from './append-handle.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { enterDirectory } from './enter-directory.ts'
 import { flusher } from './flush.ts'
-import { readAhead, type SpareBuffer } from './read-ahead.ts'
 import { guarded, ifThere, systemError } from './system-error.ts'
 import { type TakeoverWatch, watchForTakeover } from './takeover.ts'
 
@@ -34,22 +33,23 @@ async function openAndHold(path: string, flags: number): Promise<FileHandle> {
   return handle
 }
 
-function readHandle(handle: FileHandle, sizeBytes: number, spareBuffer: SpareBuffer): ReadHandle {
-  const fill = async (buffer: Uint8Array, offset: number): Promise<number> => {
+function readHandle(handle: FileHandle, sizeBytes: number): ReadHandle {
+  // All reads share one buffer, because allocating a buffer costs more than the read.
+  let buffer = new Uint8Array(0)
+  const read = async (offset: number, length: number): Promise<Uint8Array> => {
+    if (buffer.length < length) buffer = new Uint8Array(length)
     let filledBytes = 0
-    while (filledBytes < buffer.length) {
-      const { bytesRead } = await handle.read(buffer, filledBytes, buffer.length - filledBytes, offset + filledBytes)
+    while (filledBytes < length) {
+      const { bytesRead } = await handle.read(buffer, filledBytes, length - filledBytes, offset + filledBytes)
       if (bytesRead === 0) break
       filledBytes += bytesRead
     }
-    return filledBytes
+    return buffer.subarray(0, filledBytes)
   }
-  const { read, settled } = readAhead(sizeBytes, fill, spareBuffer)
   return {
     sizeBytes,
     read: async (offset, length) => await guarded(async () => await read(offset, length)),
     close: async () => {
-      await settled()
       await guarded(async () => {
         await handle.close()
       })
@@ -58,11 +58,11 @@ function readHandle(handle: FileHandle, sizeBytes: number, spareBuffer: SpareBuf
 }
 
 /** Opens a file for reading. It does not block if the file was replaced by a pipe. */
-async function openRegular(path: string, file: string, spareBuffer: SpareBuffer): Promise<ReadHandle> {
+async function openRegular(path: string, file: string): Promise<ReadHandle> {
   const handle = await openAndHold(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
     const stats = await handle.stat()
-    if (stats.isFile()) return readHandle(handle, stats.size, spareBuffer)
+    if (stats.isFile()) return readHandle(handle, stats.size)
   } catch (error) {
     await handle.close()
     throw error
@@ -115,8 +115,6 @@ async function replaceByCopy(path: string, temporary: string): Promise<void> {
 export function nodeFiles(directory: string): LogFiles {
   checkString('directory', directory)
   const flush = flusher()
-  // A closed file leaves its read buffer here for the next file.
-  const spareBuffer: SpareBuffer = { buffer: null }
   // Whether the last writes may exist only in the page cache. The system reports a failed flush only once.
   let isInDoubt = false
   const noteFailedFlush = (): void => {
@@ -168,7 +166,7 @@ export function nodeFiles(directory: string): LogFiles {
     // This overwrites a spare file, which the log has kept for reuse. Such a file has a temporary name, so an operator
     // may have removed it. It is then created again.
     reuse: async (name) => await guarded(async () => await openForWriting(name)),
-    open: async (name) => await guarded(async () => await ifThere(openRegular(path(name), name, spareBuffer))),
+    open: async (name) => await guarded(async () => await ifThere(openRegular(path(name), name))),
     truncate: async (name, sizeBytes) => {
       await guarded(async () => {
         const handle = await open(pathToChange(name), constants.O_RDWR | constants.O_NOFOLLOW)
