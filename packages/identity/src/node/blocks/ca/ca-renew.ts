@@ -17,13 +17,13 @@ import { type ReturnClaim, returnClaimOf } from '../return-request.ts'
 import { authorityOf, type CaState, type CaTimes } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import type { RestoreWarning } from './ca-restore-warning.ts'
-import type { Sign } from './ca-sign.ts'
 import type { Ca, CaOptions } from './ca-types.ts'
 import { copyAnswer } from './copy-answer.ts'
 import { copyGrant } from './grant.ts'
 import { parseRequest } from './read-request.ts'
 import type { RenewPeer } from './renew-peer.ts'
 import type { RunningJoins } from './running-joins.ts'
+import type { SignRenewal } from './sign-renewal.ts'
 import { lastRequestOf } from './stand-ins.ts'
 
 /** A captured request gives its thief no key. But without this limit, a replay would keep a dead node a member. */
@@ -46,7 +46,12 @@ interface RenewOptions extends Pick<CaOptions, 'rsa'> {
 }
 
 /** Returns `ca.renew`. */
-export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, options: RenewOptions): Ca['renew'] {
+export function createRenew(
+  log: CaLog,
+  sign: SignRenewal,
+  restored: RestoreWarning,
+  options: RenewOptions,
+): Ca['renew'] {
   const { clusterId } = authorityOf(log.state())
 
   /** Signs for a returning worker, if its key links lead from its last recorded key to the key of the request. */

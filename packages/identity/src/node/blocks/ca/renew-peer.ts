@@ -19,8 +19,8 @@ import { confirmsRoot, isConfirmation } from '../root-confirmation.ts'
 import type { CaState, CaTimes } from './ca-events.ts'
 import { isRemembered } from './ca-nodes.ts'
 import { distrustsOldRoot, hasCurrentIssuer, isExposed, targetOf } from './ca-rotation.ts'
-import type { Sign } from './ca-sign.ts'
 import type { CaGrant } from './ca-types.ts'
+import type { SignRenewal } from './sign-renewal.ts'
 
 type Peer = CaGrant & Partial<Pick<PeerIdentity, 'fingerprint' | 'serial'>>
 
@@ -126,7 +126,7 @@ export function checkExposedPeer(state: CaState, peer: Peer, csr: Csr, times: Ca
 }
 
 /** Returns the function that renews a peer, and reports copied and unrecorded certificates. */
-export function createRenewPeer(sign: Sign, emit: Emit | undefined): RenewPeer {
+export function createRenewPeer(sign: SignRenewal, emit: Emit | undefined): RenewPeer {
   const warnedNodeIds = new Set<string>()
   const reportCopy = (nodeId: string): void => {
     emit?.({ event: 'identity-duplicated', nodeId })

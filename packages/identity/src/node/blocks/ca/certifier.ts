@@ -1,17 +1,9 @@
-// Issues the certificate of a node. Each join and each renewal ends here.
+// The steps that a join and a renewal share. `sign-join.ts` and `sign-renewal.ts` call them in order.
 //
 // A signer may be slow, and other servers may change the CA meanwhile. So the CA first signs a draft, which is a
 // certificate that nobody has seen yet. A commit then repeats all checks on the newest state, and stores the draft if
 // it still fits. Only a stored certificate is returned. A repeated request, from a machine that has missed the answer,
 // gets its stored certificate again, and needs no draft.
-//
-// An operator may also revoke a token at any moment. So a join through `serveHttps` checks its token at three points:
-//
-// 1. before the signature, so that a revoked token costs none
-// 2. in the commit, for a revocation during the signature
-// 3. after the commit, for a revocation that another server has stored during the commit
-//
-// The first two are part of `planCertificate`, which decides whether a state allows a request.
 
 import { formatHex } from '@leastwise/base'
 import { type Emit, systemDigest } from '@leastwise/base/node'
@@ -28,71 +20,73 @@ import { authorityOf, type CaState } from './ca-events.ts'
 import type { Issuers } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 import { planCertificate, type WantedCertificate } from './ca-nodes.ts'
-import type { RestoreWarning } from './ca-restore-warning.ts'
 import { issuingPathOf, issuingRootOf, targetOf } from './ca-rotation.ts'
 import type { CaGrant, CaOptions } from './ca-types.ts'
-import { checkGrant, isPeer } from './grant.ts'
-import { conditionsOfJoin } from './join-check.ts'
+import { checkGrant } from './grant.ts'
 import { readRequest } from './read-request.ts'
-import { confirmJoin, type RunningJoin, type RunningJoins } from './running-joins.ts'
 import { summarizeRequest } from './stand-ins.ts'
 import { type Draft, type StoredCertificate, storeCertificate } from './store-certificate.ts'
 import { noteWaitForIssuer, type TemporaryZones } from './temporary-nodes.ts'
 import { tokenIdIn } from './token-id.ts'
 
-/**
- * `ca.sign`. A renewal passes its own `check`, which must hold until the certificate is stored. A request without
- * `renewal` counts as a join.
- */
-export type Sign = (csr: X509Input | Csr, grant: CaGrant, renewal?: Renewal) => Promise<string>
+/** A verified request, with what the application has granted for it. */
+export interface GrantedRequest extends Pick<WantedCertificate, 'nodeId' | 'role' | 'summary' | 'zone'> {
+  readonly csr: Csr
+  readonly lifetimeMs: number
+  readonly tokenId: string | undefined
+}
 
-type Renewal = Pick<WantedCertificate, 'check' | 'isReturning'>
+/** What must hold until a certificate is stored. `check` runs before each signature, and inside each commit. */
+export interface Conditions extends Pick<WantedCertificate, 'check' | 'isReturning'> {
+  /** Loads what `check` needs from other stores, because a commit cannot wait. */
+  readonly beforeCommit?: (() => Promise<void>) | undefined
+}
 
-export function createSign(log: CaLog, issuers: Issuers, restoreWarning: RestoreWarning, options: SignOptions): Sign {
-  const { temporary, joins, emit } = options
+export interface Certifier {
+  /** Checks the grant, and the request's signature. */
+  readonly verify: (csr: X509Input | Csr, grant: CaGrant) => Promise<GrantedRequest>
+  /** Signs a draft, and stores it. It signs again if the node's role or zone, or the root, has changed in between. */
+  readonly signAndStore: (request: GrantedRequest & Conditions) => Promise<StoredCertificate>
+  /** Emits `certificate-issued`. A repeated request emits it again, as the first process may have crashed before. */
+  readonly report: (request: GrantedRequest, certificate: StoredCertificate) => void
+}
+
+interface CertifierOptions extends Pick<CaOptions, 'rsa'> {
+  readonly temporary: TemporaryZones
+  readonly emit: Emit | undefined
+}
+
+export function createCertifier(log: CaLog, issuers: Issuers, options: CertifierOptions): Certifier {
+  const { temporary, emit } = options
   const { clusterId } = authorityOf(log.state())
   // This id is reserved for the signer of the eviction lists. `checkGrant` refuses it for a node.
   const signerId = listSignerId(clusterId)
   const parts = { log, issuers, clusterId, temporary }
 
-  return async (givenCsr, grant, renewal) => {
-    // An application whose `join` calls the CA directly needs no HTTPS agent, so it must get no warning about one.
-    noteSigningInProcess()
-    const { lifetimeMs = issuers.lifetimeMs } = checkGrant(grant, clusterId, signerId)
-    const csr = await readRequest(givenCsr, options)
-    await verifyCsr(csr, systemVerifier)
-
-    const granted = applyGrant(csr, grant, lifetimeMs)
-    // Each request has conditions that must hold until its certificate is stored. A renewal brings its own.
-    const request: GrantedRequest =
-      renewal === undefined
-        ? { ...granted, ...conditionsOfJoin(granted, givenCsr, joins), isReturning: false }
-        : { ...granted, ...renewal, join: undefined }
-    // An application may pass a node that has shown its certificate as the grant. This warns if the CA has no record
-    // of that node, as after a restore.
-    if (isPeer(grant)) await restoreWarning.notice(grant)
-
-    const certificate = await signAndStore(parts, request)
-
-    const { nodeId, tokenId, join } = request
-    const { role, zone, serial, notAfter } = certificate
-    try {
-      // Check 3. If the token is revoked, this revokes the new certificate too, and throws. It comes before the event
-      // below, whose listener may revoke the token to prevent further joins.
-      if (join !== undefined) await confirmJoin(log, join, certificate)
-    } finally {
-      // The audit log must list each stored certificate, also one that check 3 has withheld. A repeated request emits
-      // the event again, because the first process may have crashed before it could.
+  return {
+    verify: async (givenCsr, grant) => {
+      // An application whose `join` calls the CA directly needs no HTTPS agent, so it must get no warning about one.
+      noteSigningInProcess()
+      const { lifetimeMs = issuers.lifetimeMs } = checkGrant(grant, clusterId, signerId)
+      const csr = await readRequest(givenCsr, options)
+      await verifyCsr(csr, systemVerifier)
+      return applyGrant(csr, grant, lifetimeMs)
+    },
+    signAndStore: async (request) => {
+      let state = await stateToSignFor(log, request)
+      for (;;) {
+        const draft = await signDraft(parts, state, request)
+        if (request.beforeCommit !== undefined) await request.beforeCommit()
+        // Without a draft, the commit only confirms that the stored certificate still fits.
+        const result = await storeCertificate(log, request, draft)
+        if (result.outcome === 'stored') return result.certificate
+        state = result.newestState
+      }
+    },
+    report: ({ nodeId, tokenId }, { role, zone, serial, notAfter }) => {
       emit?.({ event: 'certificate-issued', nodeId, role, zone, serial, notAfter, tokenId })
-    }
-    return certificate.chain
+    },
   }
-}
-
-interface SignOptions extends Pick<CaOptions, 'rsa'> {
-  readonly temporary: TemporaryZones
-  readonly joins: RunningJoins
-  readonly emit: Emit | undefined
 }
 
 interface SignParts {
@@ -102,16 +96,7 @@ interface SignParts {
   readonly temporary: TemporaryZones
 }
 
-/** A verified request, with what the application has granted for it. */
-interface GrantedRequest extends WantedCertificate {
-  readonly csr: Csr
-  readonly lifetimeMs: number
-  readonly tokenId: string | undefined
-  /** The record of a join that `serveHttps` is running. Only such a join has a token that the CA can check. */
-  readonly join: RunningJoin | undefined
-}
-
-function applyGrant(csr: Csr, grant: CaGrant, lifetimeMs: number): Omit<GrantedRequest, 'isReturning' | 'join'> {
+function applyGrant(csr: Csr, grant: CaGrant, lifetimeMs: number): GrantedRequest {
   // The CA stores a summary of the key and the lifetime in place of the CSR, and recognizes a repeat by it.
   const keyHash = formatHex(systemDigest.sha256(csr.publicKey).subarray(0, 16))
   return {
@@ -125,25 +110,11 @@ function applyGrant(csr: Csr, grant: CaGrant, lifetimeMs: number): Omit<GrantedR
   }
 }
 
-/** Signs a draft, and stores it. It signs again if the node's role or zone, or the root, has changed in between. */
-async function signAndStore(parts: SignParts, request: GrantedRequest): Promise<StoredCertificate> {
-  let state = await stateToSignFor(parts.log, request)
-  for (;;) {
-    const draft = await signDraft(parts, state, request)
-    // Check 2 runs inside the commit, where it cannot wait for a store. So the revocations are loaded here.
-    if (request.join !== undefined) await request.join.syncTokens()
-    // The commit, with check 2. Without a draft, it only confirms that the stored certificate still fits.
-    const result = await storeCertificate(parts.log, request, draft)
-    if (result.outcome === 'stored') return result.certificate
-    state = result.newestState
-  }
-}
-
 /**
  * Returns the state in memory if it allows the request. Otherwise it reads the store, because another process may have
  * changed the node's role.
  */
-async function stateToSignFor(log: CaLog, request: GrantedRequest): Promise<CaState> {
+async function stateToSignFor(log: CaLog, request: GrantedRequest & Conditions): Promise<CaState> {
   try {
     // This trial only chooses the state, and refuses nothing. `signDraft` decides, and throws if it must.
     planCertificate(log.state(), request, log.times())
@@ -154,11 +125,15 @@ async function stateToSignFor(log: CaLog, request: GrantedRequest): Promise<CaSt
 }
 
 /** Returns null for a repeated request, which needs no signature. */
-async function signDraft(parts: SignParts, state: CaState, request: GrantedRequest): Promise<Draft | null> {
+async function signDraft(
+  parts: SignParts,
+  state: CaState,
+  request: GrantedRequest & Conditions,
+): Promise<Draft | null> {
   const { log, issuers, clusterId, temporary } = parts
   const { nodeId, tokenId, isReturning } = request
   const times = log.times()
-  // Check 1. This also throws if the node may get no certificate, as after its eviction.
+  // This runs the request's own check. It also throws if the node may get no certificate, as after its eviction.
   const { role, zone, repeated } = planCertificate(state, request, times)
   if (repeated !== null) return null
 

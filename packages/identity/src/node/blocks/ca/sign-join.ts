@@ -1,0 +1,56 @@
+// Issues the certificate of a machine that joins.
+//
+// An operator may revoke a token at any moment. So a join through `serveHttps` checks its token at three points:
+//
+// 1. before the signature, so that a revoked token costs none
+// 2. in the commit, for a revocation during the signature
+// 3. after the commit, for a revocation that another server has stored during the commit
+
+import { isBytes } from '@leastwise/base'
+import type { Csr } from '../../../request/csr.ts'
+import type { X509Input } from '../given-files.ts'
+import type { CaState } from './ca-events.ts'
+import type { CaLog } from './ca-log.ts'
+import type { CaGrant } from './ca-types.ts'
+import type { Certifier } from './certifier.ts'
+import { checkKeyNotReplaced } from './repeated-join.ts'
+import { confirmJoin, type RunningJoins } from './running-joins.ts'
+
+/** Returns the node's chain in PEM. */
+export type SignJoin = (csr: X509Input | Csr, grant: CaGrant) => Promise<string>
+
+export function createSignJoin(log: CaLog, certifier: Certifier, joins: RunningJoins): SignJoin {
+  return async (givenCsr, grant) => {
+    const request = await certifier.verify(givenCsr, grant)
+    const { csr, nodeId } = request
+
+    // `serveHttps` registers each of its joins, with the token and the CSR that it has redeemed. An application with
+    // its own transport registers none, so the CA knows only the arguments of `ca.sign`.
+    const join = joins.find(csr.publicKey, nodeId, request.tokenId)
+    const tokenId = join?.tokenId ?? request.tokenId
+    const csrText = join?.csrText ?? textAsGiven(givenCsr, csr)
+
+    const check = (state: CaState): undefined => {
+      // Points 1 and 2.
+      join?.checkToken()
+      // The thief of an old disk image could repeat the first request of a node that has another key by now.
+      if (tokenId !== undefined) checkKeyNotReplaced(state, { nodeId, tokenId, csr, csrText })
+    }
+    const conditions = { check, beforeCommit: join?.syncTokens, isReturning: false }
+    const certificate = await certifier.signAndStore({ ...request, ...conditions })
+
+    try {
+      // Point 3. If the token is revoked, this revokes the new certificate too, and throws. It comes before the event
+      // below, whose listener may revoke the token to prevent further joins.
+      if (join !== undefined) await confirmJoin(log, join, certificate)
+    } finally {
+      // The audit log must list each stored certificate, also one that was withheld.
+      certifier.report(request, certificate)
+    }
+    return certificate.chain
+  }
+}
+
+/** The tokens know a CSR by the hash of its exact text. A CSR that was given as a parsed object has only its PEM. */
+const textAsGiven = (givenCsr: X509Input | Csr, csr: Csr): string | Uint8Array =>
+  typeof givenCsr === 'string' || isBytes(givenCsr) ? givenCsr : csr.pem

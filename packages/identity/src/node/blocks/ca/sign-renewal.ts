@@ -1,0 +1,23 @@
+// Issues the next certificate of a node. The caller has decided that the node may renew: `renew-peer.ts` for a node with
+// a valid certificate, and `ca-renew.ts` for a worker that returns without one. Each passes the check that must still
+// hold when the certificate is stored.
+
+import type { Csr } from '../../../request/csr.ts'
+import type { RestoreWarning } from './ca-restore-warning.ts'
+import type { CaGrant } from './ca-types.ts'
+import type { Certifier, Conditions } from './certifier.ts'
+import { isPeer } from './grant.ts'
+
+/** Returns the node's chain in PEM. */
+export type SignRenewal = (csr: Csr, grant: CaGrant, conditions: Conditions) => Promise<string>
+
+export function createSignRenewal(certifier: Certifier, restoreWarning: RestoreWarning): SignRenewal {
+  return async (csr, grant, conditions) => {
+    const request = await certifier.verify(csr, grant)
+    // This warns if the CA has no record of the certificate that the node has shown, as after a restore.
+    if (isPeer(grant)) await restoreWarning.notice(grant)
+    const certificate = await certifier.signAndStore({ ...request, ...conditions })
+    certifier.report(request, certificate)
+    return certificate.chain
+  }
+}
