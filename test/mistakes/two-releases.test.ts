@@ -6,8 +6,8 @@ import { openSecrets, receiveSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
 
-const ofOtherRelease = <Block extends object>(block: Block, link: symbol): Block =>
-  Object.create(block, { [link]: { value: {} } }) as Block
+const ofOtherRelease = <Block extends object>(block: Block, link: symbol, value: object = {}): Block =>
+  Object.create(block, { [link]: { value } }) as Block
 
 it('each call refuses a block of another release, and names it', async () => {
   const storage = { store: memoryStore(), unlockKey: generateUnlockKey() }
@@ -15,7 +15,8 @@ it('each call refuses a block of another release, and names it', async () => {
   await using secrets = await openSecrets({ ...storage, ca })
   await using identity = await openIdentity({ store: memoryStore(), ca })
   const otherCa = ofOtherRelease(ca, LIST_WATCH)
-  const tokens = ofOtherRelease({ redeem: async () => await Promise.reject(new Error('unused')) }, TOKENS_LINK)
+  const redeem = async () => await Promise.reject(new Error('unused'))
+  const tokens = ofOtherRelease({ redeem }, TOKENS_LINK, async () => await Promise.resolve())
   const worker = { identity: ofOtherRelease(identity, IDENTITY_LINK), ask: async () => '', run: () => undefined }
   const calls = {
     'openIdentity: ca': async () => await openIdentity({ store: memoryStore(), ca: otherCa }),

@@ -15,15 +15,15 @@ export interface LinkedTokens {
  */
 function findLink(tokens: object | null): TokensLink | undefined {
   if (tokens === null) return undefined
-  const ownLink = Object.getOwnPropertyDescriptor(tokens, TOKENS_LINK)?.value as TokensLink | undefined
-  return ownLink ?? findLink(Reflect.getPrototypeOf(tokens))
+  const getLink = Object.getOwnPropertyDescriptor(tokens, TOKENS_LINK)?.value as (() => TokensLink) | undefined
+  return getLink?.() ?? findLink(Reflect.getPrototypeOf(tokens))
 }
 
 export function readTokensLink(tokens: object | undefined): LinkedTokens {
   const link = findLink(tokens ?? null)
   checkLinkVersion('serveHttps: tokens', link)
   return {
-    sync: async () => await link?.(),
+    sync: async () => await link?.sync(),
     roots: () => link && Buffer.from(link.bundle()).toString(),
   }
 }
