@@ -82,7 +82,7 @@ describe('openManager', () => {
     expect(callers.filter(({ closed }) => closed)).toHaveLength(1)
     for (const caller of callers) caller.destroy()
     for (const maxConnections of [0, 1.5, '9', Number.POSITIVE_INFINITY])
-      await expect(open('none', { maxConnections })).rejects.toThrow('maxConnections is')
+      await expect(open('none', { maxConnections })).rejects.toThrow('maxConnections must be a whole number')
   })
 
   it('refuses to join other managers if no shared state log is configured', async () => {
