@@ -8,7 +8,7 @@ import {
   withoutEnded,
 } from '../../packages/identity/src/eviction/eviction-set.ts'
 import { withEvictionList } from '../../packages/identity/src/eviction/eviction-view.ts'
-import { mayRenew, member } from '../../packages/identity/src/verifying/authorizer.ts'
+import { mayRenew, member } from '../../packages/identity/src/membership/member-authorizer.ts'
 import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 import {
   ca,

@@ -3,8 +3,8 @@ import * as secrets from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { isNodeEvicted } from '../../packages/identity/src/eviction/eviction-set.ts'
 import { evictionFromOperator } from '../../packages/identity/src/extras/operators/operators.ts'
+import { member } from '../../packages/identity/src/membership/member-authorizer.ts'
 import { membershipEvents } from '../../packages/identity/src/membership/membership.ts'
-import { member } from '../../packages/identity/src/verifying/authorizer.ts'
 import { DAY_MS, evictionOf, now, viewWith, worker } from './support/cluster.ts'
 
 type Column = (value: unknown) => unknown

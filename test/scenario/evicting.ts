@@ -9,7 +9,7 @@ import {
   signEvictionList,
 } from '@leastwise/identity/parts'
 import { withEvictionList } from '../../packages/identity/src/eviction/eviction-view.ts'
-import { mayRenew, member } from '../../packages/identity/src/verifying/authorizer.ts'
+import { mayRenew, member } from '../../packages/identity/src/membership/member-authorizer.ts'
 import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
 import type { Change, Order } from './replica.ts'
 import { codeOf, DAY_MS, later, SECOND_MS, type Sim, type SimNode } from './sim.ts'

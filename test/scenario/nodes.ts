@@ -7,10 +7,10 @@ import {
   verifyPeerSync,
 } from '@leastwise/identity/parts'
 import { observePresented } from '../../packages/identity/src/extras/phased-rotation/observe.ts'
+import { mayRenew } from '../../packages/identity/src/membership/member-authorizer.ts'
 import { nodeOf } from '../../packages/identity/src/membership/membership-state.ts'
 import { retryDelay } from '../../packages/identity/src/renewal/renewal-schedule.ts'
 import { rotationRootsOf, trustBundleOf } from '../../packages/identity/src/rotation/bundles.ts'
-import { mayRenew } from '../../packages/identity/src/verifying/authorizer.ts'
 import { testNodeId } from '../support/test-authority.ts'
 import { fetchList } from './evicting.ts'
 import type { Issued } from './issuer.ts'

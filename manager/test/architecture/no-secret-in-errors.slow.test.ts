@@ -4,7 +4,8 @@ import * as swarmNode from '@leastwise/swarm/node'
 import { systemRandom } from '@leastwise/tokens/node'
 import * as tokens from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
-import { inCluster, member } from '../../../packages/identity/src/verifying/authorizer.ts'
+import { member } from '../../../packages/identity/src/membership/member-authorizer.ts'
+import { inCluster } from '../../../packages/identity/src/verifying/authorizer.ts'
 import {
   leaksIn,
   MARK,

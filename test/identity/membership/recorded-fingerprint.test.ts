@@ -1,7 +1,7 @@
 import { systemDigest } from '@leastwise/identity/node'
 import { type MembershipCommand, membership, type PeerIdentity } from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { member } from '../../../packages/identity/src/verifying/authorizer.ts'
+import { member } from '../../../packages/identity/src/membership/member-authorizer.ts'
 import { type TestNode, testCluster } from '../../support/test-authority.ts'
 
 const { clusterId, issue, now } = await testCluster()

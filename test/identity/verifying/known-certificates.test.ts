@@ -9,10 +9,10 @@ import {
   type Role,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { mayRenew, member } from '../../../packages/identity/src/membership/member-authorizer.ts'
 import { membershipEvents } from '../../../packages/identity/src/membership/membership.ts'
 import { nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
 import { MAX_LIVE_CERTIFICATES } from '../../../packages/identity/src/membership/node-record.ts'
-import { mayRenew, member } from '../../../packages/identity/src/verifying/authorizer.ts'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 10, 21)

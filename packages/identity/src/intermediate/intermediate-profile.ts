@@ -10,6 +10,7 @@ import {
   SUBJECT_KEY_ID,
 } from '../certificate/extensions.ts'
 import { type ClusterId, type Role, roleName } from '../certificate/node-identity.ts'
+import { CA_NAME, nodeDomain } from '../certificate/node-names.ts'
 import type { Zone } from '../certificate/zone.ts'
 import { explicit, implicit } from '../der/tags.ts'
 import {
@@ -23,7 +24,6 @@ import {
 } from '../der/writer.ts'
 import { encodeCritical, encodeExtension } from '../issuing/leaf-profile.ts'
 import { CA_KEY_USAGE } from '../issuing/new-certificate.ts'
-import { CA_NAME, nodeDomain } from '../membership/node-names.ts'
 import type { TrustDomain } from '../spiffe/spiffe-id.ts'
 
 /**

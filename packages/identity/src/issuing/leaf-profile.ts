@@ -10,9 +10,9 @@ import {
   SUBJECT_KEY_ID,
 } from '../certificate/extensions.ts'
 import type { NodeSubject, Role } from '../certificate/node-identity.ts'
+import { CA_NAME, nodeNames } from '../certificate/node-names.ts'
 import { BIT_STRING } from '../der/tags.ts'
 import { encodeElement, encodeOctets, encodeOid, encodeSequence, encodeText, TRUE } from '../der/writer.ts'
-import { CA_NAME, nodeNames } from '../membership/node-names.ts'
 import type { SpiffeId } from '../spiffe/spiffe-id.ts'
 
 /** Encodes a non-critical certificate extension. `type` is its object identifier in dotted form. */

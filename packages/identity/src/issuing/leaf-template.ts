@@ -4,6 +4,7 @@
 import type { AltName } from '../certificate/alt-names.ts'
 import type { NameConstraints } from '../certificate/name-constraints.ts'
 import { encodeNodeSubject, type NodeSubject, nodeName } from '../certificate/node-identity.ts'
+import { nodeDomain, nodeNames } from '../certificate/node-names.ts'
 import type { Validity } from '../certificate/validity.ts'
 import type { Zone } from '../certificate/zone.ts'
 import { allocate } from '../der/page.ts'
@@ -20,7 +21,6 @@ import {
 } from '../der/writer.ts'
 import { IdentityError } from '../errors.ts'
 import type { NodeKeyType } from '../key-types.ts'
-import { nodeDomain, nodeNames } from '../membership/node-names.ts'
 import type { SpiffeId } from '../spiffe/spiffe-id.ts'
 import { isNamePermitted } from '../verifying/name-constraints-match.ts'
 import {

@@ -7,7 +7,8 @@ import {
   type PeerIdentity,
 } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { inCluster, member } from '../../../../packages/identity/src/verifying/authorizer.ts'
+import { member } from '../../../../packages/identity/src/membership/member-authorizer.ts'
+import { inCluster } from '../../../../packages/identity/src/verifying/authorizer.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 10, 21)

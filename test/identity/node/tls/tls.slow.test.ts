@@ -21,8 +21,8 @@ import {
   parseTrustBundle,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { member } from '../../../../packages/identity/src/membership/member-authorizer.ts'
 import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
-import { member } from '../../../../packages/identity/src/verifying/authorizer.ts'
 import { type TestCluster, type TestNode, testCluster, testClusterId } from '../../../support/test-authority.ts'
 import { thrownBy } from '../../../support/thrown-by.ts'
 import { crossSigned } from '../../support/cross-signed.ts'

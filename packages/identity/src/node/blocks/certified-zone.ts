@@ -3,8 +3,8 @@
 
 import type { Certificate } from '../../certificate/certificate.ts'
 import { parseNodeSubject } from '../../certificate/node-identity.ts'
+import { readNodeNames } from '../../certificate/node-names.ts'
 import type { Zone } from '../../certificate/zone.ts'
-import { readNodeNames } from '../../membership/node-names.ts'
 
 /** Returns the zone in the certificate of a node, as fields to spread. They are empty for a node without a zone. */
 export function certifiedZone({ dnsNames, subject }: Certificate): { readonly zone?: Zone } {

@@ -1,8 +1,8 @@
 // The DNS names in a node's certificate. They repeat the role and the id of its subject, and are the only place of its
 // zone. A zone is read only from names that match the subject exactly.
 
-import { type NodeSubject, roleName } from '../certificate/node-identity.ts'
-import { isZone, type Zone } from '../certificate/zone.ts'
+import { type NodeSubject, roleName } from './node-identity.ts'
+import { isZone, type Zone } from './zone.ts'
 
 /**
  * An additional DNS name in a manager's certificate. A node that has no certificate yet connects to the CA under this
