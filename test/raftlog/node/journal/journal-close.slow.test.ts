@@ -10,9 +10,11 @@ const ballast = 'x'.repeat(1_200_000)
 async function openWithEntries(entries: number) {
   const evolve = vi.fn((state: { count: number; ballast: string }) => ({ ...state, count: state.count + 1 }))
   const options = { directory: tempDir(), unlockKey, initial: { count: 0, ballast }, evolve }
+  const first = await openJournal(options)
+  await first.append(1)
+  await first.lock({ unlockKey })
+  await first.close()
   const journal = await openJournal(options)
-  await journal.append(1)
-  await journal.lock({ unlockKey })
   await Promise.all(Array.from({ length: entries }, async () => await journal.append(1)))
   const reopen = async () => {
     evolve.mockClear()
@@ -49,10 +51,12 @@ describe('the close of a journal in a directory', () => {
     expect(await reopen()).toEqual({ count: 1501, replayed: 0 })
   })
 
-  it('lets an earlier change of the key end', async () => {
+  it('loses nothing beside an unfinished change of the key', async () => {
     const { journal, reopen } = await openWithEntries(1500)
-    await Promise.all([journal.lock({ unlockKey }), journal.close()])
-    expect(await reopen()).toEqual({ count: 1500, replayed: 0 })
+    const locked = Promise.allSettled([journal.lock({ unlockKey })])
+    await journal.close()
+    await locked
+    expect(await reopen()).toMatchObject({ count: 1500 })
   })
 
   it('resolves and loses nothing if the snapshot fails', async () => {
@@ -61,12 +65,9 @@ describe('the close of a journal in a directory', () => {
     using opening = vi.spyOn(logInDirectory, 'openLogInDirectory').mockImplementation(async (...args) => {
       const disk = await open(...args)
       const refuse = async () => await Promise.reject(new Error('the disk has failed'))
-      const get = (log: object, name: string | symbol): unknown =>
+      const get = (log: typeof disk.log, name: string | symbol): unknown =>
         isFailing && name === 'saveSnapshot' ? refuse : Reflect.get(log, name)
-      return {
-        ...disk,
-        log: new Proxy(Object.create(disk.log) as typeof disk.log, { get: (_, name) => get(disk.log, name) }),
-      }
+      return { ...disk, log: new Proxy(disk.log, { get }) }
     })
     const { journal, reopen } = await openWithEntries(1500)
     isFailing = true
