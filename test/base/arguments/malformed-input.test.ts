@@ -30,6 +30,14 @@ it.each([
   expect(() => findCredential('join token', text, (message) => new Error(message))).toThrow(fault)
 })
 
+it.each([' ', '\n', '\r\n'])('the refusal of a token or a key with %j inside names that cause', (gap) => {
+  const find = (kind: 'join token' | 'unlock key', text: string) =>
+    findCredential(kind, `${text.slice(0, 30)}${gap}${text.slice(30)}`, (message) => new Error(message))
+  const cause = 'a space or a line break inside'
+  expect(() => decodeJoinToken(find('join token', TOKEN), TokenError)).toThrow(cause)
+  expect(() => decodeUnlockKey(find('unlock key', `SWMKEY-1-${'A'.repeat(43)}`), TokenError)).toThrow(cause)
+})
+
 it.each(['!A==', 'AAAAA'])('%s is not base64', (text) => expect(decodeBase64(text)).toBeNull())
 
 it('unpadded base64 has no second spelling with padding', () => expect(decodeUnpaddedBase64('AA==')).toBeNull())

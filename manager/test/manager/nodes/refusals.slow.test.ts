@@ -106,7 +106,7 @@ it.each([
   ],
   [
     'worker --data DIR/new --join PORT --token SWMTKN-1-x',
-    'TOKEN_MALFORMED: the join token is malformed: it has 10 characters instead of 85; copy the whole token as it was printed; a file with it must be UTF-8',
+    'TOKEN_MALFORMED: the join token is malformed: it has 10 characters instead of 85, so it was cut off, or has a space or a line break inside; copy the whole token as it was printed; a file with it must be UTF-8',
   ],
   [
     'trust policy DIR/trust DIR/policy',

@@ -57,6 +57,8 @@ function describeFault(text: string): string {
   if (text.trim() !== text) return 'there is white space around it'
   if (!text.startsWith('SWMTKN-')) return 'it does not start with SWMTKN-'
   const whole = text.startsWith('SWMTKN-2-') ? MAX_JOIN_TOKEN_CHARS : MAX_JOIN_TOKEN_CHARS - 2
-  if (text.length !== whole) return `it has ${text.length} characters instead of ${whole}`
+  // The search for a token in a text ends at white space.
+  const cause = text.length < whole ? ', so it was cut off, or has a space or a line break inside' : ''
+  if (text.length !== whole) return `it has ${text.length} characters instead of ${whole}${cause}`
   return 'its parts are not separated by hyphens or hold characters other than 0-9 and a-z'
 }

@@ -30,7 +30,9 @@ export function decodeUnlockKey(
   if (!text.startsWith(PREFIX))
     throw malformed(`it does not start with ${PREFIX}`, ', or get a first key from generateUnlockKey()')
   const expected = PREFIX.length + KEY_CHARS
-  if (text.length !== expected) throw malformed(`it does not have ${expected} characters`)
+  // The search for a key in a text ends at white space.
+  const cause = text.length < expected ? ', so it was cut off, or has a space or a line break inside' : ''
+  if (text.length !== expected) throw malformed(`it does not have ${expected} characters${cause}`)
   const bytes = decodeUnpaddedBase64(text.slice(PREFIX.length))
   if (bytes === null) throw malformed('it is not canonical base64')
   return bytes
