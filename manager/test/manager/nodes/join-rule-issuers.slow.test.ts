@@ -43,6 +43,15 @@ describe('a join rule', () => {
       await expect(manager.joinRules.create(ruleWith(secret))).rejects.toThrowCode('USAGE')
   })
 
+  it('refuses a JWK Set that has its member keys twice, because readers disagree on which counts', async () => {
+    await using bed = createTestbed()
+    const { manager } = await clusterWith(bed, BUILDS)
+    const keys = signer.keys.replace('{', '{"keys":[],')
+    await expect(manager.joinRules.create({ ...BUILDS, name: 'twice', keys })).rejects.toThrow(
+      'the JWK Set is not JSON: a member appears twice',
+    )
+  })
+
   it.each([
     ['Buildkite', { organization_slug: 'mill', pipeline_slug: 'shop' }],
     ['Bitbucket', { repositoryUuid: '{7c1d}' }],
