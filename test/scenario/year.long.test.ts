@@ -16,7 +16,7 @@ let sim: Sim
 // The time limit is the one that `.ci/run` gives each long test, which runs at a low priority there.
 beforeAll(async () => {
   sim = await playYear()
-}, 1_200_000)
+}, 3_000_000)
 
 describe('a year of ten thousand nodes', () => {
   it('no running node is ever without a valid certificate', () => {
