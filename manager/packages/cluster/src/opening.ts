@@ -75,13 +75,10 @@ export async function openNode(options: NodeOptions): Promise<Node> {
 }
 
 /**
- * Opens the journal in a directory or a store, and creates it the first time.
+ * Opens the journal in a directory or a store, and creates it the first time. It is `openJournal` of
+ * `leastwise/raftlog/node`, loaded on demand.
  *
- * @throws RaftLogError `KEYS_LOCKED` if the journal is locked and no key is given, `KEYS_WRONG` if the key is wrong,
- * `LOG_BUSY` if it is open already, `LOG_MISSING` if it has lost its log or its keys.
- * @throws ClusterError `STATE_TOO_NEW` if a higher `version` has written the journal, `STATE_UNREADABLE` if `evolve`
- * fails on a stored event, `NOT_LOCKED` if a key is given for a journal that is not locked, `DATA_DIRECTORY_OPEN` and
- * the like if the directory is not safe.
+ * @throws RaftLogError with the codes that are listed there.
  * @throws TypeError for an option that does not exist, and for a state that is not plain data.
  *
  * @example
