@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { IdentityError } from '@leastwise/identity'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
-import { openBox, sealList } from '../../../../packages/base/src/node/block/aes-box.ts'
+import { openBox, openInSlices, sealBox, sealList } from '../../../../packages/base/src/node/block/aes-box.ts'
 import { openBlock } from '../../../../packages/base/src/node/block/open-block.ts'
 import { parseRecord } from '../../../../packages/base/src/node/block-state/parse-record.ts'
 import { inPartsOnceTooLarge } from '../../../../packages/base/src/node/block-state/part-format.ts'
@@ -14,17 +14,30 @@ import { catchWarnings, openTable, spiedStore } from './support.ts'
 
 const MIB = 1024 * 1024
 
-it('a record that is longer than the longest string is parsed as JSON.parse would', () => {
+it('a record that is longer than the longest string is parsed as JSON.parse would', async () => {
   const syntax = fc.string({ unit: fc.constantFrom('"', '\\', ',', '[', ']', '{', '}', 'ü') })
   const lists = fc.array(fc.oneof(syntax, fc.dictionary(syntax, syntax), fc.jsonValue({ maxDepth: 3 })))
-  fc.assert(
-    fc.property(lists, (events) => {
+  await fc.assert(
+    fc.asyncProperty(lists, async (events) => {
       for (const content of [events, { id: 'a-1', events }, { id: 'a-1', events, claimMs: 5 }]) {
         const json = JSON.stringify(content)
-        expect(JSON.stringify(parseRecord(Buffer.from(json), 1))).toBe(json)
+        expect(JSON.stringify(await parseRecord(Buffer.from(json), 1))).toBe(json)
       }
     }),
   )
+})
+
+it('a large box opens in slices only if its key, its context and each piece are right', async () => {
+  const [key, content] = [randomBytes(32), randomBytes(200_000)]
+  const seal = () => sealBox(key, content, 'ca 0')
+  expect((await openInSlices(key, seal(), 'ca 0'))?.equals(content)).toBe(true)
+  expect(await openInSlices(key, seal(), 'ca 1')).toBeNull()
+  for (const other of [randomBytes(32), key.subarray(1)]) expect(await openInSlices(other, seal(), 'ca 0')).toBeNull()
+  for (const offset of [0, 12, 70_000, 200_011, 200_027]) {
+    const box = seal()
+    box[offset]! ^= 1
+    expect(await openInSlices(key, box, 'ca 0')).toBeNull()
+  }
 })
 
 it('a state file opens with a snapshot of several pieces of base64', async () => {

@@ -123,7 +123,7 @@ it('the stored sample of a snapshot lists the tags of the records before it', as
   expect([-1, 0, 1, 2, 3].map((index) => tagOfTrimmed(position, index))).toEqual([undefined, ...sample.tags, undefined])
 })
 
-it('the list of tags does not disturb the reader of a snapshot that is longer than a string', () => {
+it('the list of tags does not disturb the reader of a snapshot that is longer than a string', async () => {
   const snapshot = { id: 'one', priorTags: '00 11', events: [['a', 'b']] }
-  expect(parseRecord(Buffer.from(JSON.stringify(snapshot)), 1)).toEqual(snapshot)
+  expect(await parseRecord(Buffer.from(JSON.stringify(snapshot)), 1)).toEqual(snapshot)
 })

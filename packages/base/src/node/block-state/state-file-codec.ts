@@ -5,8 +5,8 @@ import { randomBytes } from 'node:crypto'
 import { errorCodeOf } from '../../errors/coded-errors.ts'
 import type { KeyWrapper } from '../../ports.ts'
 import { CONVERTED_OR_DAMAGED } from '../../text/typed-text.ts'
-import { BOX_KEY_BYTES, openBox, sealBox, sealList } from '../block/aes-box.ts'
-import { inSlices } from '../block/in-slices.ts'
+import { BOX_KEY_BYTES, openInSlices, sealBox, sealList } from '../block/aes-box.ts'
+import { inSlices, offsetsIn } from '../block/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
 import { MARKER_PROBLEMS, markerIn } from './move-marker.ts'
 import { parseRecord } from './parse-record.ts'
@@ -34,7 +34,7 @@ const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/
  * A long line is encoded and decoded in pieces of this length. It is a multiple of 3 and of 4, so that only the last
  * piece has padding.
  */
-const BASE64_STEP = 3 * 256 * 1024
+const BASE64_STEP = 3 * 32 * 1024
 
 /** The first line of a state file, and the key that it holds. */
 export interface FileHeader {
@@ -70,9 +70,8 @@ export const encodeRecord = ({ line, key }: FileHeader, number: number, json: st
 export async function encodeStateFile({ line, key }: FileHeader, events: readonly unknown[]): Promise<Buffer[]> {
   // The record is only the list, with no text before or after it.
   const box = Buffer.concat(await sealList(key, ['', events, ''], `${line} 0`))
-  const starts = Array.from({ length: Math.ceil(box.length / BASE64_STEP) }, (_, at) => at * BASE64_STEP)
   const pieces: Buffer[] = []
-  await inSlices(starts, (start) => {
+  await inSlices(offsetsIn(box, BASE64_STEP), (start) => {
     const head = start === 0 ? `${line}\n` : ''
     const end = start + BASE64_STEP
     const base64 = box.toString('base64', start, end)
@@ -83,26 +82,26 @@ export async function encodeStateFile({ line, key }: FileHeader, events: readonl
 }
 
 /** Decodes in pieces, because a snapshot may be longer than the longest string. Returns null for any other text. */
-function decodeBase64(encoded: Buffer): Buffer | null {
+async function decodeBase64(encoded: Buffer): Promise<Buffer | null> {
   const decoded = Buffer.allocUnsafe(Math.ceil(encoded.length / 4) * 3)
   let end = 0
-  for (let offset = 0; offset < encoded.length; offset += BASE64_STEP) {
+  let isCanonical = true
+  await inSlices(offsetsIn(encoded, BASE64_STEP), (offset) => {
     const piece = encoded.toString('latin1', offset, offset + BASE64_STEP)
     const start = end
     end += decoded.write(piece, start, 'base64')
     // Node's decoder ignores all text after the padding. That text could be the next record.
     const followsPadding = start % 3 !== 0
-    const isCanonical = !followsPadding && decoded.toString('base64', start, end) === piece
-    if (!isCanonical) return null
-  }
-  return decoded.subarray(0, end)
+    if (followsPadding || decoded.toString('base64', start, end) !== piece) isCanonical = false
+  })
+  return isCanonical ? decoded.subarray(0, end) : null
 }
 
 /** Returns the events of a line, or null if it is not the authentic record with this number. */
-function decodeRecord({ line, key }: FileHeader, number: number, encoded: Buffer): readonly unknown[] | null {
-  const box = decodeBase64(encoded)
-  const plain = box && openBox(key, box, `${line} ${number}`)
-  return plain === null ? null : (parseRecord(plain) as readonly unknown[])
+async function decodeRecord(header: FileHeader, number: number, encoded: Buffer): Promise<readonly unknown[] | null> {
+  const box = await decodeBase64(encoded)
+  const plain = box && (await openInSlices(header.key, box, `${header.line} ${number}`))
+  return plain === null ? null : ((await parseRecord(plain)) as readonly unknown[])
 }
 
 function trimSpaces(bytes: Buffer): Buffer {
@@ -170,15 +169,17 @@ async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFil
   const header = await decodeHeader(block, headerLine?.toString('latin1') ?? '')
   // The tail is what follows the last LF. It is empty if the file ends with a complete record.
   const tail = lines.pop() ?? Buffer.of()
-  const records = lines.map((line, number) => {
-    const events = decodeRecord(header, number, line)
+  const records: (readonly unknown[])[] = []
+  await inSlices(lines, async (line) => {
+    const events = await decodeRecord(header, records.length, line)
     if (events === null) throw damaged(block)
-    return events
+    records.push(events)
   })
   // A record that is complete except for its line end may have been confirmed, so it is kept.
   // White space or one damaged byte may stand in the place of the line end.
   const tailEvents =
-    decodeRecord(header, records.length, trimSpaces(tail)) ?? decodeRecord(header, records.length, tail.subarray(0, -1))
+    (await decodeRecord(header, records.length, trimSpaces(tail))) ??
+    (await decodeRecord(header, records.length, tail.subarray(0, -1)))
   if (tailEvents !== null) records.push(tailEvents)
   if (records.length === 0) throw damaged(block)
   return { header, records, isComplete: tail.length === 0 }

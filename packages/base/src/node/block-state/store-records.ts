@@ -3,7 +3,7 @@
 
 import { randomUUID } from 'node:crypto'
 import type { KeyWrapper } from '../../ports.ts'
-import { openBox, sealBox, sealList } from '../block/aes-box.ts'
+import { openInSlices, sealBox, sealList } from '../block/aes-box.ts'
 import type { Block } from '../block/open-block.ts'
 import type { StoredRecord } from '../stores/store.ts'
 import { parseRecord } from './parse-record.ts'
@@ -146,19 +146,20 @@ export async function openRecord(
   const { index, record } = stored
   const lineEnd = record.indexOf(LF)
   type Content = Pick<OpenRecord, 'claimMs' | 'events'> & SnapshotFields
-  const decrypt = ({ key, line }: FileHeader, place: string): Content => {
-    const plain = openBox(key, record.subarray(lineEnd + 1), `${line} ${place}`)
+  const decrypt = async ({ key, line }: FileHeader, place: string): Promise<Content> => {
+    const copyOfBox = Buffer.from(record.subarray(lineEnd + 1))
+    const plain = await openInSlices(key, copyOfBox, `${line} ${place}`)
     if (plain === null) throw damaged(block)
-    return parseRecord(plain) as Content
+    return (await parseRecord(plain)) as Content
   }
   const hasHeaderLine = lineEnd > 0
   if (hasHeaderLine) {
     const headerLine = Buffer.from(record.subarray(0, lineEnd)).toString('latin1')
     const header = await decodeHeader(block, headerLine, offeredWrapper)
-    const { events, ...fields } = decrypt(header, String(index))
+    const { events, ...fields } = await decrypt(header, String(index))
     return { index, record, events, position: positionAtSnapshot(block, stored, header, fields) }
   }
   if (lineEnd < 0 || before === null) throw damaged(block)
-  const { events, claimMs } = decrypt(before.header, `${index} ${before.tag}`)
+  const { events, claimMs } = await decrypt(before.header, `${index} ${before.tag}`)
   return { index, record, events, claimMs, position: positionAfter(before, stored) }
 }

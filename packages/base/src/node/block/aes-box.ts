@@ -6,6 +6,7 @@ import {
   createDecipheriv,
   createHash,
   createSecretKey,
+  type DecipherGCM,
   type Hash,
   hkdfSync,
   type KeyObject,
@@ -13,7 +14,7 @@ import {
 } from 'node:crypto'
 import { ownWrapper } from '../../copies/unwrapped-keys.ts'
 import type { KeyWrapper } from '../../ports.ts'
-import { inSlices } from './in-slices.ts'
+import { inSlices, offsetsIn } from './in-slices.ts'
 
 const CIPHER = 'aes-256-gcm'
 const NONCE_BYTES = 12
@@ -86,20 +87,42 @@ export async function sealList(
   return [nonce, ...pieces, cipher.final(), cipher.getAuthTag()]
 }
 
+/** Returns null if the box is too short, or the key has a wrong length. */
+function beginOpening(key: Uint8Array, box: Uint8Array, context: string): DecipherGCM | null {
+  if (box.length < NONCE_BYTES + TAG_BYTES || key.length !== BOX_KEY_BYTES) return null
+  const nonce = box.subarray(0, NONCE_BYTES)
+  const decipher = createDecipheriv(CIPHER, keyObjectOf(key), nonce, { authTagLength: TAG_BYTES })
+  return decipher.setAAD(Buffer.from(context)).setAuthTag(box.subarray(-TAG_BYTES))
+}
+
+function isAuthentic(decipher: DecipherGCM): boolean {
+  try {
+    decipher.final()
+    return true
+  } catch {
+    return false
+  }
+}
+
 /** Decrypts a result of {@link sealBox}. Returns null if it was modified, or if the key or the context is wrong. */
 export function openBox(key: Uint8Array, box: Uint8Array, context: string): Buffer | null {
-  if (box.length < NONCE_BYTES + TAG_BYTES || key.length !== BOX_KEY_BYTES) return null
-  const decipher = createDecipheriv(CIPHER, keyObjectOf(key), box.subarray(0, NONCE_BYTES), {
-    authTagLength: TAG_BYTES,
+  const decipher = beginOpening(key, box, context)
+  if (decipher === null) return null
+  const plain = decipher.update(box.subarray(NONCE_BYTES, -TAG_BYTES))
+  return isAuthentic(decipher) ? plain : null
+}
+
+/** Like {@link openBox}, but the event loop runs in between. A large box is overwritten with the result. */
+export async function openInSlices(key: Uint8Array, box: Buffer, context: string): Promise<Buffer | null> {
+  // A small buffer may lie in a pool that other buffers share, so it must not get the plaintext.
+  if (box.length <= PIECE_LENGTH) return openBox(key, box, context)
+  const decipher = beginOpening(key, box, context)
+  if (decipher === null) return null
+  const content = box.subarray(NONCE_BYTES, -TAG_BYTES)
+  await inSlices(offsetsIn(content, PIECE_LENGTH), (offset) => {
+    content.set(decipher.update(content.subarray(offset, offset + PIECE_LENGTH)), offset)
   })
-  decipher.setAAD(Buffer.from(context)).setAuthTag(box.subarray(-TAG_BYTES))
-  try {
-    const plain = decipher.update(box.subarray(NONCE_BYTES, -TAG_BYTES))
-    decipher.final()
-    return plain
-  } catch {
-    return null
-  }
+  return isAuthentic(decipher) ? content : null
 }
 
 /**

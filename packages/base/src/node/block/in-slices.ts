@@ -14,3 +14,8 @@ export async function inSlices<Item>(items: Iterable<Item>, use: (item: Item) =>
     if (pending !== undefined) await pending
   }
 }
+
+/** Yields the offset of each piece of `step` bytes. */
+export function* offsetsIn(bytes: Uint8Array, step: number): Generator<number, void, void> {
+  for (let offset = 0; offset < bytes.length; offset += step) yield offset
+}
