@@ -20,16 +20,9 @@ updates:
       # The types must be those of the oldest promised version of Node.
       - dependency-name: "@types/node"
         update-types: ["version-update:semver-major"]
-      # Our exported types name the classes of its version 2.
-      - dependency-name: "@peculiar/x509"
+      # TypeDoc and our generators need the API of version 6.
+      - dependency-name: typescript
         update-types: ["version-update:semver-major"]
-      # Their newer versions need Node 22. The generator of protobuf must have the version of its library.
-      - dependency-name: undici
-        update-types: ["version-update:semver-major"]
-      - dependency-name: "@connectrpc/*"
-        versions: [">=2.2.0"]
-      - dependency-name: "@bufbuild/proto*"
-        versions: [">=2.14.0"]
   - package-ecosystem: github-actions
     directory: /
     schedule:

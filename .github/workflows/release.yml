@@ -22,7 +22,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - name: The README allows an installation by name
         run: if grep -F 'never install it by its name' README.md; then exit 1; fi
       # Ubuntu 24.04 denies user namespaces to ordinary users, and the isolation of tasks needs them.
@@ -49,7 +49,7 @@ jobs:
     steps:
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - uses: actions/download-artifact@v4
         with:
           name: tarballs

@@ -1,5 +1,4 @@
 import { mkdtempSync, rmSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
@@ -53,15 +52,13 @@ async function* joins(directory: string): AsyncGenerator<Row, void, void> {
     const { calls } = await joinAtOnce(postgresStore(pool)).finally(async () => await pool.end())
     yield row(job, 'PostgreSQL', calls, 'calls', 200)
   }
-  if (!isBuiltin('node:sqlite')) yield { job, versus: 'SQLite', absent: 'use Node 22.13 or newer' }
-  else
-    yield row(
-      `${job}: longest stall`,
-      'SQLite',
-      (await joinAtOnce(sqliteStore(join(directory, 'db')))).stallMs,
-      'ms',
-      200,
-    )
+  yield row(
+    `${job}: longest stall`,
+    'SQLite',
+    (await joinAtOnce(sqliteStore(join(directory, 'db')))).stallMs,
+    'ms',
+    200,
+  )
 }
 
 async function* largeStates(place: { readonly directory: string } | { readonly store: Store }) {

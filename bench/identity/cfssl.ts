@@ -58,7 +58,7 @@ async function startCfssl(directory: string, ca: ServerCa): Promise<Served> {
     ...['cfssl', 'serve', '-loglevel=5', '-address=127.0.0.1', `-port=${port}`],
     ...['-ca', files[0], '-ca-key', files[1], '-config', files[2]],
   ])
-  for (const end = performance.now() + START_MS; performance.now() < end; ) {
+  for (const end = performance.now() + START_MS; performance.now() < end;) {
     try {
       const connection = await openConnection(port)
       connection.close()

@@ -47,7 +47,7 @@ export function runFleets(
 }
 
 export async function untilAll({ name, workers }: ReadingSide, isDone: (worker: Worker) => boolean): Promise<void> {
-  for (const end = performance.now() + 300_000; !workers.every(isDone); ) {
+  for (const end = performance.now() + 300_000; !workers.every(isDone);) {
     if (performance.now() > end) throw new Error(`some workers of ${name} are still missing after five minutes`)
     await sleep(20)
   }

@@ -30,7 +30,7 @@ async function* measureReturn(side: FleetSide) {
   await using _quota = limitCpu(side)
   using fleet = runFleets([side], 5000)
   const countBack = (): number => side.workers.filter(({ value }) => value === VALUE).length
-  for (const samples = [0]; countBack() < WORKERS; ) {
+  for (const samples = [0]; countBack() < WORKERS;) {
     await sleep(500)
     if (performance.now() - began < samples.length * SAMPLE_MS) continue
     samples.push(countBack())

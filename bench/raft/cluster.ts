@@ -45,7 +45,7 @@ async function measureFailover(side: RaftSide): Promise<number> {
   const attempts: Promise<boolean>[] = []
   const ended = new AbortController()
   setMaxListeners(0, ended.signal)
-  for (let isWritten = false; !isWritten; ) {
+  for (let isWritten = false; !isWritten;) {
     if (performance.now() - killedAt > 60_000) throw new Error(`${side.name} elects no leader`)
     attempts.push(side.put(follower, 'failover', ended.signal).then(Boolean))
     isWritten = await Promise.any([...attempts, sleep(REPEAT_MS, false)])

@@ -5,8 +5,7 @@ import { recordsOf } from './seal.ts'
 
 /** A peer that takes appends until it is closed, or the reason why it is not here. */
 export type Peer =
-  | { readonly contestant: Contestant; readonly close: () => Promise<void> }
-  | { readonly absent: string }
+  { readonly contestant: Contestant; readonly close: () => Promise<void> } | { readonly absent: string }
 
 interface Level {
   readonly open: () => Promise<void>

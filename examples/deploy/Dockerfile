@@ -1,5 +1,5 @@
 # A manager. The steps are in manager/examples/recipes/docker.md.
-ARG BASE=node:24-slim
+ARG BASE=node:26-slim
 FROM $BASE
 WORKDIR /app
 # Only these files, so that no key and no data directory gets into the image.

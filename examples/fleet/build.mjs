@@ -1,7 +1,7 @@
 // Writes dist/server.mjs and dist/agent.mjs. The page needs no build: the server sends the files of `public` as they are.
 import { build } from 'esbuild'
 
-const forNode = { bundle: true, platform: 'node', format: 'esm', target: 'node20.19' }
+const forNode = { bundle: true, platform: 'node', format: 'esm', target: 'node26' }
 
 await build({ ...forNode, entryPoints: ['server/main.ts'], outfile: 'dist/server.mjs', packages: 'external' })
 

@@ -12,8 +12,6 @@ const ONLY_READS =
 
 async function writeFile(shell: PageShell, step: FileStep): Promise<void> {
   const { file } = step
-  if (file.endsWith('.ts') && Reflect.get(process.features, 'typescript') !== 'strip')
-    await shell.run('export NODE_OPTIONS=--import=$REPOSITORY/test/docs/strip-types.mjs')
   const previousText = step.isDiff ? (await shell.run(`cat ${file}`)).printed() : ''
   const text = applyFileStep(previousText, step)
   const content = Buffer.from(text).toString('base64')

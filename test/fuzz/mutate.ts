@@ -62,7 +62,7 @@ export function mutateBytes(input: Buffer, material: Material): Buffer {
 /** Splits DER into its elements, up to the first one that does not fit. */
 export function splitDer(der: Buffer): readonly { readonly whole: Buffer; readonly content: Buffer }[] {
   const elements = []
-  for (let at = 0; at + 2 <= der.length; ) {
+  for (let at = 0; at + 2 <= der.length;) {
     const first = der[at + 1]!
     const width = first > 0x80 ? first - 0x80 : 0
     const start = at + 2 + width

@@ -1,7 +1,7 @@
 // Starts each kind of storage for one test, and says which faults it can have.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
-import { createRequire, isBuiltin } from 'node:module'
+import { createRequire } from 'node:module'
 import { setTimeout as pause } from 'node:timers/promises'
 import { closedAtEnd } from '../identity/blocks/support.ts'
 import { startMariadb } from '../peers/support/mariadb.ts'
@@ -74,7 +74,7 @@ async function onReplicaSet(): Promise<Database> {
 
 /** For each kind, what this machine lacks for it, and the function that starts it. */
 export const DATABASES: Readonly<Record<string, readonly [lack: string | null, start: () => Promise<Database>]>> = {
-  sqlite: [isBuiltin('node:sqlite') ? null : 'no node:sqlite', async () => onDisk('sqlite')],
+  sqlite: [null, async () => onDisk('sqlite')],
   directory: [null, async () => ({ ...onDisk('directory'), processes: 1 })],
   postgres: [needs('initdb', 'pgbouncer'), onPostgres],
   mariadb: [needs('mariadbd'), onMariadb],

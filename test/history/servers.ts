@@ -62,7 +62,7 @@ export function superviseServer(settings: object, { history, violations, keys, t
     return done
   }
   const insist: Send = async (...request) => {
-    for (const end = Date.now() + RECOVERY_MS; Date.now() < end && !isOver; ) {
+    for (const end = Date.now() + RECOVERY_MS; Date.now() < end && !isOver;) {
       const done = isOpen ? await call(...request) : null
       if (done !== null && done.end < Infinity) return done
       await pause(200)

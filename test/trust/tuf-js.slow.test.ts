@@ -18,7 +18,6 @@ interface TufJsErrors {
   readonly DownloadHTTPError: new (message: string, status: number) => Error
 }
 
-const [major = 0] = process.versions.node.split('.').map(Number)
 const title = 'tuf-js 6 and this package'
 const NAMES = ['app', 'team-app', 'team-x', 'other']
 
@@ -98,7 +97,7 @@ const publication = fc.record({
   names: fc.subarray(NAMES),
 })
 
-describe.skipIf(major < 22)(major < 22 ? `${title} [tuf-js 6 needs Node 22]` : title, () => {
+describe(title, () => {
   const directories: string[] = []
   beforeEach(() => {
     vi.useFakeTimers({ toFake: ['Date'], now: NOW })

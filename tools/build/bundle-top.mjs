@@ -76,8 +76,8 @@ async function buildWithDependencies(dir, entries, { folder, groups, plugins = [
     {
       platform: 'node', // it leaves the imports of built-in modules outside
       plugins: [...plugins, inlineInternal(dir), requiredBuiltins, decodedDescriptors],
-      // A group may have a module that is also imported on demand.
-      checks: { bundlerTimings: false, ineffectiveDynamicImport: false },
+      // The groups decide the files, so a group may have a module that is also imported on demand.
+      checks: { bundlerTimings: false, ineffectiveDynamicImport: false, ineffectiveChunkOptimization: false },
       transform: {
         ...TRANSFORM,
         define: CONSTANTS,

@@ -1,4 +1,4 @@
-// Node 20 lacks `using`, so Rolldown turns it into calls of a helper, and gives each package a copy of that helper.
+// Rolldown turns `using` into calls of a helper, and gives each package a copy of that helper.
 // With these plugins, the small packages share the copy of `base`, and a user's bundle has only one.
 import { join } from 'node:path'
 

@@ -16,7 +16,7 @@ async function importSource(code) {
     resolveDynamicImport: (id) => ({ id, external: true }),
     load: (id) => (id === 'entry' ? code : null),
   }
-  const bundle = await rolldown({ input: 'entry', platform: 'node', plugins: [entry], transform: { target: 'node20' } })
+  const bundle = await rolldown({ input: 'entry', platform: 'node', plugins: [entry] })
   const { output } = await bundle.generate({ format: 'esm' })
   return await import(`data:text/javascript,${encodeURIComponent(output[0].code)}`)
 }

@@ -43,7 +43,7 @@ const pure = {
   },
 }
 
-/** On Node 20, `AbortSignal.any` leaks memory, and can lose a time limit at a garbage collection. */
+/** The result of `AbortSignal.any` cannot be disposed, so it stays with a long-lived parent until it is collected. */
 const joinSignals = {
   create: (context) => ({
     "MemberExpression[object.name='AbortSignal'][property.name='any']": (node) =>

@@ -25,9 +25,6 @@ export function adviceOnProxy(env: NodeJS.ProcessEnv): string | undefined {
   const proxy = firstValueOf('https_proxy', 'HTTPS_PROXY')
   if (proxy === undefined && firstValueOf('all_proxy', 'ALL_PROXY') === undefined) return undefined
 
-  const nodeHasProxies = process.allowedNodeEnvironmentFlags.has('--use-env-proxy')
-  if (!nodeHasProxies)
-    return 'to use the proxy in HTTPS_PROXY, install Node 22.21, 24.5 or newer, and set NODE_USE_ENV_PROXY=1'
   if (!/^https?:\/\//.test(proxy ?? ''))
     return 'to use a proxy, give HTTPS_PROXY the form http://HOST:PORT, and set NODE_USE_ENV_PROXY=1'
   const isTurnedOn = Reflect.get(globalAgent.options, 'proxyEnv') !== undefined

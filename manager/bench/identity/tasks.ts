@@ -112,7 +112,7 @@ async function startVault({ start, nextCsr }: Run): Promise<Server> {
     if (!answer.ok) throw new Error(`Vault has refused ${path}: ${await answer.text()}`)
     return await answer.text()
   }
-  for (const end = performance.now() + START_MS; ; ) {
+  for (const end = performance.now() + START_MS; ;) {
     const failure = await post('sys/mounts/pki', { type: 'pki' }).then(
       () => null,
       (error: unknown) => error as Error,

@@ -1,5 +1,5 @@
 import { fork } from 'node:child_process'
-import { createPublicKey, type JsonWebKey, verify } from 'node:crypto'
+import { createPublicKey, verify, type webcrypto } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -18,7 +18,10 @@ type Costs = Record<Way, Record<'agent' | 'server', number>[]>
 const WARM_UP_ROUNDS = 2
 const AT_MOST = 0.75
 
-async function createOtherChecks(origin: string, jwk: JsonWebKey): Promise<Record<'jose' | 'signature', Check>> {
+async function createOtherChecks(
+  origin: string,
+  jwk: webcrypto.JsonWebKey,
+): Promise<Record<'jose' | 'signature', Check>> {
   const [joseKey, key] = [await importJWK(jwk, 'ES256'), createPublicKey({ key: jwk, format: 'jwk' })]
   const usedIds = new Set<unknown>()
   return {
@@ -68,7 +71,7 @@ export async function* measureRequestCost(directory: string, { rounds, sliceMs }
   try {
     const checks: Record<Way, Check> = {
       Leastwise: async (request) => (await manager.http.peerOf(request)) !== null,
-      ...(await createOtherChecks(origin, (await receive()) as JsonWebKey)),
+      ...(await createOtherChecks(origin, (await receive()) as webcrypto.JsonWebKey)),
     }
     server.on('request', (request: IncomingMessage, response) => {
       const checking = Promise.resolve(checks[request.url?.slice(1) as Way](request))

@@ -1,4 +1,4 @@
-import { createSecureServer } from 'node:http2'
+import { createSecureServer, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo, Server } from 'node:net'
 import { createServer } from 'node:tls'
 
@@ -13,7 +13,7 @@ const options = { ...identity, requestCert: true, rejectUnauthorized: false }
 /** Answers each heartbeat, leaves other calls open, and does nothing else. */
 const servers = {
   http2: () =>
-    createSecureServer(options).on('stream', (stream, { ':path': path = '' }) => {
+    createSecureServer(options).on('stream', (stream: ServerHttp2Stream, { ':path': path = '' }) => {
       if (!path.endsWith('/Heartbeat')) {
         stream.on('error', () => undefined).on('data', () => undefined)
         stream.respond({ ':status': 200, 'content-type': 'application/grpc' })

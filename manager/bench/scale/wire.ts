@@ -26,7 +26,7 @@ function varintAt(message: Buffer, from: number): readonly [value: number, end: 
 
 export function fieldsOf(message: Buffer): Fields {
   const fields = new Map<number, Buffer>()
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const [key, begin] = varintAt(message, at)
     const [value, end] = varintAt(message, begin)
     at = key % 8 === 2 ? end + value : end

@@ -1,4 +1,4 @@
-import { createSecureServer, type Http2SecureServer } from 'node:http2'
+import { createSecureServer, type Http2SecureServer, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { createCsr, issueCertificate, openAuthority, parseClusterId, parseNodeId } from '@leastwise/identity'
 import {
@@ -65,7 +65,7 @@ export async function startImpostor(clusterId: string): Promise<Impostor> {
   const calls: string[] = []
   const heard: Buffer[] = []
   const server: Http2SecureServer = createSecureServer(serverContextOptions(identity))
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers) => {
     calls.push(String(headers[':path']))
     heard.push(Buffer.from(JSON.stringify(headers)))
     stream.on('data', (chunk: Buffer) => heard.push(chunk))

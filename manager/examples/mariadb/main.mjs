@@ -66,7 +66,7 @@ await manager.services.apply({
 })
 
 const connect = async () => {
-  for (const end = Date.now() + 90_000; ; ) {
+  for (const end = Date.now() + 90_000; ;) {
     try {
       const connection = await mysql.createConnection({ socketPath, user: 'root', password })
       connection.on('error', (error) => console.error(error.message))

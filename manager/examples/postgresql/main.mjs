@@ -68,7 +68,7 @@ await manager.services.apply({
 })
 
 const connect = async () => {
-  for (const end = Date.now() + 90_000; ; ) {
+  for (const end = Date.now() + 90_000; ;) {
     const client = new pg.Client({ host, user: 'postgres', password, database: 'postgres' })
     client.on('error', (error) => console.error(error.message))
     try {

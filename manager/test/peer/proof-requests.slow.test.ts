@@ -232,7 +232,7 @@ describe('the body of a request with a DPoP proof', () => {
     expect(await text(socket)).toMatch(/PROOF_BODY_UNCHECKED.*PROOF_MISSING/s)
   })
 
-  it('keeps the clone of a Request alive, because Node.js 20 cancels the original body when it collects the clone', async () => {
+  it('leaves the body of a Request readable after its clone is collected', async () => {
     const request = new Request(ORIGIN, { method: 'POST', headers: await prove('POST', '/', 'pay 1'), body: 'pay 1' })
     const clones: WeakRef<Request>[] = []
     request.clone = () => {

@@ -48,7 +48,7 @@ export function cell<T>(initial: T): Cell<T> {
       for (const wake of [...waiters]) wake()
     },
     watch: async function* (signal) {
-      for (let seen = -1; ; ) {
+      for (let seen = -1; ;) {
         if (seen === version) {
           await new Promise<void>((resolve, reject) => {
             const done = (): void => {

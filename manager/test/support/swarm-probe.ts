@@ -76,7 +76,7 @@ export function probeAgent(options: ProbeOptions): AgentProbe {
       applied.push(set)
     },
     taskStatuses: async function* ({ signal }) {
-      for (let at = 0; !signal.aborted; ) {
+      for (let at = 0; !signal.aborted;) {
         const batch = reports[at]
         if (batch === undefined) {
           await new Promise<void>((resolve) => {

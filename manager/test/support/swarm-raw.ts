@@ -34,7 +34,7 @@ const frame = (body: Uint8Array): Buffer => {
 
 const unframe = (bytes: Buffer): Uint8Array[] => {
   const messages: Uint8Array[] = []
-  for (let at = 0; at + 5 <= bytes.length; ) {
+  for (let at = 0; at + 5 <= bytes.length;) {
     const length = bytes.readUInt32BE(at + 1)
     if (at + 5 + length > bytes.length) break
     messages.push(new Uint8Array(bytes.subarray(at + 5, at + 5 + length)))

@@ -25,7 +25,7 @@ function load(pauses: (seed: number) => (periodMs: number) => number): readonly 
   const all = Array.from({ length: NODES }, (_, node) => sessions.register(`node-${node}`, 0))
   for (const [node, { nodeId, sessionId }] of all.entries()) {
     const pauseAfter = pauses(node)
-    for (let at = 0; at < slots.length * SLOT_MS; ) {
+    for (let at = 0; at < slots.length * SLOT_MS;) {
       const slot = Math.floor(at / SLOT_MS)
       slots[slot] = (slots[slot] ?? 0) + 1
       at += pauseAfter(sessions.beat(nodeId, sessionId, at))

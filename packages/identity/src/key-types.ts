@@ -6,10 +6,4 @@ export type KeyType = NodeKeyType | 'p521' | 'rsa'
 
 /** The accepted signature algorithms. RSA signatures use PKCS #1 v1.5. SHA-1 and RSA-PSS are not accepted. */
 export type SignatureAlgorithm =
-  | 'ecdsa-sha256'
-  | 'ecdsa-sha384'
-  | 'ecdsa-sha512'
-  | 'ed25519'
-  | 'rsa-sha256'
-  | 'rsa-sha384'
-  | 'rsa-sha512'
+  'ecdsa-sha256' | 'ecdsa-sha384' | 'ecdsa-sha512' | 'ed25519' | 'rsa-sha256' | 'rsa-sha384' | 'rsa-sha512'

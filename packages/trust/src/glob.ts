@@ -7,7 +7,7 @@ export function matchesGlob(pattern: string, text: string): boolean {
 /** Without backtracking further than to the last star, so that no pattern takes long. */
 function matchesPart(pattern: string, text: string): boolean {
   let [at, star, retry] = [0, -1, 0]
-  for (let read = 0; read < text.length; ) {
+  for (let read = 0; read < text.length;) {
     if (pattern[at] === '*') {
       star = at
       retry = read

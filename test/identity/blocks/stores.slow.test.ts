@@ -172,7 +172,7 @@ it('a running block follows a change to its second unlock key, and its snapshots
   await (await memoryCa({ store, unlockKey: [next, former] })).close()
   const firstIndex = async () => (await store.read('ca', 0))[0]!.index
   for (let snapshots = 0; snapshots < 2; snapshots += 1)
-    for (const before = await firstIndex(); (await firstIndex()) === before; ) await running.evict(newGrant().nodeId)
+    for (const before = await firstIndex(); (await firstIndex()) === before;) await running.evict(newGrant().nodeId)
   await expect(openCa({ store, unlockKey: former })).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
   expect((await memoryCa({ store, unlockKey: next })).clusterId).toBe(running.clusterId)
 })

@@ -24,13 +24,7 @@ import { describePeer, needs } from '../support/needs.ts'
 import { startPostgres, type TestDatabase, type TestPostgres } from '../support/postgres.ts'
 import { startRecorder } from '../support/recorder.ts'
 import { BUILD_LIMIT_MS, installProject, lacksPackage } from '../support/user-project.ts'
-import {
-  createNginxCertificate,
-  lacksEnvProxy,
-  PASS_WEBSOCKETS,
-  startNginx,
-  startTinyproxy,
-} from '../support/web-proxies.ts'
+import { createNginxCertificate, PASS_WEBSOCKETS, startNginx, startTinyproxy } from '../support/web-proxies.ts'
 
 const LIMIT = { timeout: 2 * BUILD_LIMIT_MS }
 const PASSWORD = 'the password of the page'
@@ -191,7 +185,7 @@ describePeer('the connections of the agent of examples/fleet', lacks, () => {
     },
   )
 
-  describePeer('behind a forward proxy', lacksEnvProxy(), () => {
+  describePeer('behind a forward proxy', null, () => {
     it('stops although a refusing proxy keeps the connection open', LIMIT, async () => {
       const { port, command } = await startWithMachine()
       const proxy = await startForwardProxy(407)
@@ -250,7 +244,7 @@ describePeer('the connections of the agent of examples/fleet', lacks, () => {
     const { command } = await startWithMachine()
     const entries = Object.entries<string>(given).map(([name, value]) => [name, value.replace('PROXY', proxy)] as const)
     const agent = startAgent(folder, `https://${site}`, command, Object.fromEntries(entries))
-    await agent.waitFor(lacksEnvProxy() === null ? advice : 'install Node 22.21, 24.5 or newer')
+    await agent.waitFor(advice)
     await waitFor('a direct connection', () => siteConnections > 0)
     expect(proxyConnections).toBe(0)
   })

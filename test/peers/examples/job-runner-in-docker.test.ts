@@ -33,9 +33,6 @@ describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd',
 
   beforeAll(async () => {
     shell = await openPageMachine()
-    // Node 20 needs help to run TypeScript.
-    if (Reflect.get(process.features, 'typescript') !== 'strip')
-      await run('export NODE_OPTIONS=--import=$REPOSITORY/test/docs/strip-types.mjs')
     // The image has only the links into /usr, and the container mounts this machine's programs.
     await run(`docker() { ${program('docker')} --host unix:///run/docker.sock "$@"; }; PATH=/usr/sbin:/usr/bin start_docker
       mkdir -p image/{etc,sbin,tmp}; chmod 1777 image/tmp; cp /etc/{passwd,group} image/etc

@@ -32,9 +32,6 @@ describePeer("the manual's unit", lacking, () => {
   beforeAll(async () => {
     cgroup = mkdtempSync(`${findOwnCgroup()}/leastwise-test-`)
     shell = await openPageMachine()
-    // Node 20 needs help to run TypeScript.
-    if (Reflect.get(process.features, 'typescript') !== 'strip')
-      await run('export NODE_OPTIONS=--import=$REPOSITORY/test/docs/strip-types.mjs')
     await run(`cp -r "$REPOSITORY/examples/job-runner" .; ln -s "$PWD/job-runner" /srv; cd job-runner; node create-key.ts
       export SERVER_URL=https://10.0.0.1:8443; LISTEN_ADDRESS=10.0.0.1 node server.ts > server.log 2>&1 & await_line server.log listening`)
     await run(`mkdir -p /run/etc /run/units/job-worker.service.d; cat > /run/units/job-worker.service <<'END'\n${UNIT}\nEND

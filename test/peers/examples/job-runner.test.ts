@@ -14,9 +14,6 @@ describePeer('the job runner of the installed package', needs('root', 'unshare',
     const readme = readFileSync(join(project, 'node_modules/leastwise/examples/job-runner/README.md'), 'utf8')
     await using shell = await openPageMachine()
     await runCommand(shell, { line: 0, command: `cd ${project}`, shown: '' })
-    // Node 20 needs help to run TypeScript.
-    if (Reflect.get(process.features, 'typescript') !== 'strip')
-      await shell.run('export NODE_OPTIONS=--import=$REPOSITORY/test/docs/strip-types.mjs')
     expect(await runPage(shell, readme)).toMatch(/\bpass [1-9]/)
   })
 })

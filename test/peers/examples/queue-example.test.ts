@@ -14,7 +14,7 @@ import { startServer } from '../support/image-servers.ts'
 import { describePeer, needs, program } from '../support/needs.ts'
 import { payloadOf, startRecorder } from '../support/recorder.ts'
 import { BUILD_LIMIT_MS, installPackages } from '../support/user-project.ts'
-import { lacksEnvProxy, startTinyproxy } from '../support/web-proxies.ts'
+import { startTinyproxy } from '../support/web-proxies.ts'
 
 const FILES = filesOf('examples/queue')
 const PAGE = blocks(FILES.get('README.md')!)
@@ -98,7 +98,7 @@ describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEE
     const proxy = { HTTPS_PROXY: `http://ada:secret@${beforeProxy.host}`, NODE_USE_ENV_PROXY: '1' }
     const second = await startWorker('second', await server.type('invite pay'), proxy)
     await second.prints(TAKEN_OVER)
-    expect(beforeProxy.sent().length > 0).toBe(lacksEnvProxy() === null)
+    expect(beforeProxy.sent().length).toBeGreaterThan(0)
     expect(String(behindNginx.sent()[0])).toContain('user-agent: queue-worker')
 
     // The server stops in order while a worker is connected, and keeps its state.

@@ -20,9 +20,6 @@ describePeer('the Raft cluster of the installed package', needs('root', 'unshare
     await promisify(execFile)('bash', ['-ec', installation.text], { cwd: project, env, timeout: BUILD_LIMIT_MS })
 
     await using shell = await enterProject(join(project, 'raft'))
-    // Node 20 needs help to run TypeScript.
-    if (Reflect.get(process.features, 'typescript') !== 'strip')
-      await shell.run('export NODE_OPTIONS=--import=$REPOSITORY/test/docs/strip-types.mjs')
     expect(await shell.follow(readme)).toContain('the worker is evicted')
   })
 })

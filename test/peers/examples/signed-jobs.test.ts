@@ -11,7 +11,6 @@ import { BUILD_LIMIT_MS, installProject, lacksPackage } from '../support/user-pr
 
 const NOBODY = 65_534
 
-/** Node 20 runs no TypeScript. */
 function copyAsJavaScript(project: string, example: string): void {
   const folder = join(project, example)
   cpSync(join(project, 'node_modules/leastwise/examples', example), folder, { recursive: true })

@@ -5,9 +5,8 @@ import { runCommand, runPage } from '../../docs/run-page.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { openPageMachine } from '../support/page-machine.ts'
 import { readPage } from '../support/user-project.ts'
-import { lacksEnvProxy } from '../support/web-proxies.ts'
 
-const lacks = needs('root', 'unshare', 'ip', 'nginx', 'openssl', 'tinyproxy') ?? lacksEnvProxy()
+const lacks = needs('root', 'unshare', 'ip', 'nginx', 'openssl', 'tinyproxy')
 
 describePeer("the manual's recipe for a forward proxy", lacks, () => {
   it('joins through tinyproxy, and does not go round a proxy that refuses the login', async () => {

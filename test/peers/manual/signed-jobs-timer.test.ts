@@ -31,8 +31,6 @@ describePeer("the timer's machine of signed jobs", needs('root', 'unshare', 'ip'
     await using shell = await openPageMachine()
     const run = async (command: string): Promise<string> =>
       (await runCommand(shell, { line: 0, command: `{ ${command}\n} < /dev/null`, shown: '' })).trim()
-    if (Reflect.get(process.features, 'typescript') !== 'strip')
-      await run('export NODE_OPTIONS=--import=$REPOSITORY/test/docs/strip-types.mjs')
     await run(`export LISTEN_ADDRESS=10.0.0.20 SERVER_URL=${URL}`)
     await runPage(shell, readPage('guides/signed-jobs.md').split('## Change a secret')[0]!)
     await run(startTimerMachine())

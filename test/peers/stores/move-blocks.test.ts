@@ -1,6 +1,5 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { memoryStore, openIdentity, type Store } from '@leastwise/identity/node'
@@ -125,7 +124,7 @@ describePeer('moveBlocks with PostgreSQL', needs('initdb'), () => {
   })
 })
 
-describePeer('moveBlocks with SQLite', isBuiltin('node:sqlite') ? null : 'no node:sqlite (Node 22.13)', () => {
+describePeer('moveBlocks with SQLite', null, () => {
   it('takes it as a target and as a source', async () => {
     await expectMovesInAndOut(sqliteStore(join(tempDir(), 'shop.db')))
   })

@@ -1,5 +1,4 @@
 import { readFileSync, statSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { checkStore, openCa } from '@leastwise/identity/node'
 import {
@@ -159,7 +158,7 @@ interface SqliteDatabase {
   readonly prepare: (sql: string) => { readonly get: () => object }
 }
 
-describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
+describePeer('sqliteStore', null, () => {
   const openDatabase = (path: string, options: object = {}): SqliteDatabase =>
     new (
       process.getBuiltinModule('node:sqlite') as { DatabaseSync: new (path: string, options: object) => SqliteDatabase }

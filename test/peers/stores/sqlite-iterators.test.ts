@@ -1,4 +1,3 @@
-import { isBuiltin } from 'node:module'
 import { sqliteStore } from '@leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -34,7 +33,7 @@ async function setUp(pragmas: string, sql: string) {
   return { db, path, store, jobs: db.prepare(sql) }
 }
 
-describePeer('sqliteStore inside an iterate() of its host', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
+describePeer('sqliteStore inside an iterate() of its host', null, () => {
   const WAL = 'PRAGMA journal_mode = WAL'
 
   it('reads what another connection has written since the loop began', async () => {

@@ -1,6 +1,5 @@
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { mysqlStore, postgresStore, type ReadyStore, type SqlHandle, sqliteStore } from '@leastwise/base/node'
 import { checkStore } from '@leastwise/identity/node'
@@ -128,7 +127,7 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
   describeLibraries('mysql', async () => await mariadb.createDatabase())
 })
 
-describePeer('sqliteStore', isBuiltin('node:sqlite') ? lacksSqliteHeaders() : 'no node:sqlite', () => {
+describePeer('sqliteStore', lacksSqliteHeaders(), () => {
   beforeAll(buildSqlite3, BUILD_LIMIT_MS)
   describeLibraries('sqlite', async () => await Promise.resolve(join(tempDir(), 'shop.db')))
 

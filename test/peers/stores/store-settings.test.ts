@@ -1,6 +1,5 @@
 // The ready-made stores on servers that crash, and whose hosts have chosen other settings.
 import { execFile } from 'node:child_process'
-import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { generateUnlockKey, openCa } from '@leastwise/identity/node'
@@ -327,7 +326,7 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
 
 type Call = (...given: readonly unknown[]) => Promise<unknown>
 
-describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
+describePeer('sqliteStore', null, () => {
   interface Database extends Record<'close' | 'open', () => void> {
     readonly exec: (sql: string) => void
     prepare: (sql: string) => { readonly all: (...values: unknown[]) => object[] }

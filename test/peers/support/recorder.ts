@@ -4,7 +4,7 @@ import { listenForTest } from '../../support/forward-proxy.ts'
 /** Returns the payload of the binary WebSocket frames in one direction of a connection, without their masks. */
 export function payloadOf(sent: Buffer): Buffer {
   const parts: Uint8Array[] = []
-  for (let at = sent.indexOf('\r\n\r\n') + 4; at + 2 <= sent.length; ) {
+  for (let at = sent.indexOf('\r\n\r\n') + 4; at + 2 <= sent.length;) {
     const [opcode, isMasked, short] = [sent[at]! & 0x0f, sent[at + 1]! >= 0x80, sent[at + 1]! & 0x7f]
     const length = short === 126 ? sent.readUInt16BE(at + 2) : short === 127 ? sent.readUInt32BE(at + 6) : short
     at += short === 126 ? 4 : short === 127 ? 10 : 2

@@ -10,10 +10,6 @@ export const PASS_WEBSOCKETS = `proxy_http_version 1.1;
   proxy_set_header Upgrade $http_upgrade;
   proxy_set_header Connection upgrade;`
 
-/** Why the global agent of this Node cannot follow `NODE_USE_ENV_PROXY`, or null if it can. */
-export const lacksEnvProxy = (): string | null =>
-  process.allowedNodeEnvironmentFlags.has('--use-env-proxy') ? null : 'no NODE_USE_ENV_PROXY (Node 22.21 or 24.5)'
-
 /** Makes `nginx.pem` and `nginx.key` for 127.0.0.1 in the directory, and returns the path of the certificate. */
 export async function createNginxCertificate(directory: string): Promise<string> {
   const [certificate, key] = [join(directory, 'nginx.pem'), join(directory, 'nginx.key')]

@@ -99,7 +99,7 @@ describe('a log that is closed', () => {
     await log.close()
     kept.length = 0
     const finish = async (): Promise<void> => {
-      for (let step = await reading.next(); step.done !== true; ) step = await reading.next()
+      for (let step = await reading.next(); step.done !== true;) step = await reading.next()
     }
     await expect(finish()).rejects.toThrowCode('LOG_CLOSED')
     await expect(unstarted[Symbol.asyncIterator]().next()).rejects.toThrowCode('LOG_CLOSED')

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 /** Decodes a protobuf message that has only length-delimited fields. That is enough for a fake plug-in. */
 export function readFields(message: Uint8Array): readonly { readonly number: number; readonly value: Uint8Array }[] {
   const fields: { number: number; value: Uint8Array }[] = []
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const number = message[at]! >> 3
     let length = 0
     let shift = 0

@@ -41,20 +41,19 @@ function findCacheDirectory(user: number): string | null {
 }
 
 /**
- * Lets Node keep the compiled code of this command, from Node 22 on. Node runs what it finds in that cache. So the
- * command starts without one unless the directory is safe from other users. No variable is set, and started programs
- * do not use the cache. A library must not call this, because the cache serves the whole process.
+ * Lets Node keep the compiled code of this command. Node runs what it finds in that cache. So the command starts without
+ * one unless the directory is safe from other users. No variable is set, and started programs do not use the
+ * cache. A library must not call this, because the cache serves the whole process.
  */
 export function enableCompileCache(): void {
-  const { enableCompileCache: enable } = Module as { readonly enableCompileCache?: (directory: string) => unknown }
   const { NODE_COMPILE_CACHE: own = '', NODE_DISABLE_COMPILE_CACHE: disabled } = process.env
   const user = process.geteuid?.()
-  if (enable === undefined || user === undefined || own !== '' || disabled !== undefined) return
+  if (user === undefined || own !== '' || disabled !== undefined) return
   try {
     const directory = findCacheDirectory(user)
     if (directory === null) return
     const { bavail, bsize } = statfsSync(directory)
-    if (bavail * bsize >= MIN_FREE_BYTES) enable(directory)
+    if (bavail * bsize >= MIN_FREE_BYTES) Module.enableCompileCache(directory)
   } catch {
     // A missing or read-only home directory only makes the start slower.
   }

@@ -94,8 +94,7 @@ export interface AssignedSecret {
 
 /** A task or a secret that an assignment set adds to a node or updates on a node. */
 export type AssignedItem =
-  | { readonly kind: 'secret'; readonly secret: AssignedSecret }
-  | { readonly kind: 'task'; readonly task: Task }
+  { readonly kind: 'secret'; readonly secret: AssignedSecret } | { readonly kind: 'task'; readonly task: Task }
 
 /** One step of an {@link AssignmentSet}. A removal carries only the kind and the id. */
 export type AssignmentChange =

@@ -258,7 +258,7 @@ describe.concurrent('a task', () => {
     const { pid } = told.process
     const ended = told.process.kill('SIGTERM')
     // Sends signals until the process is gone. A signal may still end it at the last moment, after all clean-up.
-    for (let isThere = true; isThere; ) {
+    for (let isThere = true; isThere;) {
       await new Promise((resolve) => setImmediate(resolve))
       try {
         for (const signal of ['SIGINT', 'SIGTERM'] as const) process.kill(pid, signal)

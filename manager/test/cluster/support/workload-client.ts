@@ -5,7 +5,7 @@ import { onTestFinished } from 'vitest'
 /** Returns a field of a protobuf message, by the field numbers that lead to it. */
 export function fieldOf(message: Uint8Array, ...[wanted, ...inner]: readonly number[]): Buffer {
   if (wanted === undefined) return Buffer.from(message)
-  for (const reader = new BinaryReader(message); ; ) {
+  for (const reader = new BinaryReader(message); ;) {
     const [[number], value] = [reader.tag(), reader.bytes()]
     if (number === wanted) return fieldOf(value, ...inner)
   }

@@ -17,7 +17,7 @@ async function expiryOf({ world, outsider }: Fleet, { machine }: Member): Promis
 /** Looks at a member's certificate just before each expiry. */
 async function watchRenewals(fleet: Fleet, member: Member, until: number): Promise<void> {
   const { world } = fleet
-  for (let expiry = await expiryOf(fleet, member); expiry - MARGIN_MS <= until; ) {
+  for (let expiry = await expiryOf(fleet, member); expiry - MARGIN_MS <= until;) {
     await world.sleep(Math.max(0, expiry - MARGIN_MS - world.now))
     const next = await expiryOf(fleet, member)
     world.check('renewal', next > expiry, `${member.machine.name} has not renewed its certificate before the expiry`)

@@ -37,7 +37,7 @@ describePeer(
       copyCachedTarballs(join(work, 'project'), join(work, 'cache'))
       shell = await enterProject(join(work, 'project'))
       await shell.run(`WORK='${work}'; . "$REPOSITORY/manager/test/peers/support/deploy-machine.sh"`)
-      await shell.run('start_engine && import_base node:24-slim')
+      await shell.run('start_engine && import_base node:26-slim')
       await shell.follow(building)
     }, 2 * BUILD_LIMIT_MS)
     afterAll(async () => {
@@ -80,7 +80,7 @@ describePeer(
       await run(`mkdir inside; cd inside; sudo() { "$@"; }; MANAGER_ADDRESS=10.0.0.1:4242; start_manager
         printf '%s\\n' 'FROM registry.example/leastwise:1' 'USER 0' 'HEALTHCHECK NONE' 'ENTRYPOINT []' | docker build -t my-worker -
         (umask 077; leastwise token create worker --zone api | head -n 1 > token)
-        printf heron | leastwise secret create db; docker tag node:24-slim localhost:1/base`)
+        printf heron | leastwise secret create db; docker tag node:26-slim localhost:1/base`)
       onTestFinished(async () => {
         await run(
           'docker rm --force $(docker ps --all --quiet) || true; stop $MANAGER_PID; unset LEASTWISE_DATA; cd ..',

@@ -1,4 +1,3 @@
-import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { createUnlockKey, openManager } from '@leastwise/cluster'
 import { POSTGRES_SCHEMA, postgresLog } from '@leastwise/cluster/postgres'
@@ -84,7 +83,7 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
   })
 })
 
-describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
+describePeer('sqliteStore', null, () => {
   it('serves two managers', async () => {
     const path = join(tempDir(), 'state.db')
     await expectServesManagers((options) => sqliteStore(path, options))

@@ -1,6 +1,5 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { createUnlockKey, openManager, type Store } from '@leastwise/cluster'
@@ -46,7 +45,7 @@ async function expectNoLoss(place: string, store: Store): Promise<void> {
   expect(acknowledged('removed').filter((name) => names.includes(name))).toEqual([])
 }
 
-describePeer('two processes on SQLite', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
+describePeer('two processes on SQLite', null, () => {
   it(TITLE, { timeout }, async () => {
     const path = join(tempDir(), 'state.db')
     await expectNoLoss(path, sqliteStore(path))

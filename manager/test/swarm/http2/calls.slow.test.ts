@@ -38,7 +38,7 @@ async function answerOn(peer: RawPeer, stream: number) {
 
 /** In pieces of 1 to 64 bytes. */
 function* cut(bytes: Buffer, { bytes: draw }: SeededRandom): Generator<Buffer, void, void> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 1 + (draw(1)[0]! % 64)
     yield bytes.subarray(at, end)
     at = end

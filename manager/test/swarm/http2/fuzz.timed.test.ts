@@ -62,7 +62,7 @@ it('fuzzed frames and header blocks break no invariant of the HTTP/2 server, and
   const [steps, memory] = [new Worst(), new Worst()]
   const totals = { inputs: 0, bytes: 0, calls: 0, stayedOpen: 0 }
   const step = Math.min(...Array.from({ length: 10 }, stepMicros))
-  for (const end = performance.now() + RUN_MS; totals.inputs < MIN_INPUTS || performance.now() < end; ) {
+  for (const end = performance.now() + RUN_MS; totals.inputs < MIN_INPUTS || performance.now() < end;) {
     const number = FIRST_INPUT + totals.inputs
     const repeat = `FUZZ_SEED=${SEED} FUZZ_FROM=${number}`
     const input = inputOf(SEED, number)

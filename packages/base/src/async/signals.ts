@@ -48,8 +48,7 @@ export function onAbort(signal: AbortSignal, run: () => void): Disposable {
  *
  * The joined signal aborts through a listener. So an earlier listener of a parent sees it as not yet aborted.
  *
- * Node's own function for this purpose has two faults on Node 20. Each call leaves an entry in a long-lived parent.
- * And a parent that is a timeout signal can be garbage-collected together with its timer.
+ * Unlike `AbortSignal.any`, it lets go of a long-lived parent at once, and not at a garbage collection.
  */
 export function joinSignals(...signals: readonly (AbortSignal | undefined)[]): JoinedSignal {
   const control = new AbortController()

@@ -1,11 +1,6 @@
 /** A JSON value whose numbers have the type `Num`. Objects are maps, so no field name has a special meaning. */
 export type StrictJson<Num> =
-  | null
-  | boolean
-  | string
-  | Num
-  | readonly StrictJson<Num>[]
-  | ReadonlyMap<string, StrictJson<Num>>
+  null | boolean | string | Num | readonly StrictJson<Num>[] | ReadonlyMap<string, StrictJson<Num>>
 
 /** The position of a value in the text. */
 export interface JsonSpan {

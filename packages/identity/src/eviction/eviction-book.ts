@@ -88,7 +88,7 @@ export function findEviction(book: EvictionBook, eviction: Eviction): Eviction |
 /** Yields all evictions in the book, in no defined order. */
 export function* evictionsIn(book: EvictionBook): Generator<Eviction, void, void> {
   for (const [, bytes] of occupied(book.details))
-    for (const cursor = { bytes, at: 0 }; cursor.at < bytes.length; ) yield readEviction(cursor)
+    for (const cursor = { bytes, at: 0 }; cursor.at < bytes.length;) yield readEviction(cursor)
 }
 
 /** Yields the encoded evictions of the book, as one byte array for each bucket. */

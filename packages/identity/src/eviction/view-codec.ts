@@ -102,7 +102,7 @@ export function decodeEvictionView(bytes: Uint8Array, clusterId: ClusterId, dige
   at += 2 * NUMBER_BYTES
   const buckets: [number, Uint32Array<ArrayBuffer>][] = []
   let size = 0
-  for (let last = -1; at < end; ) {
+  for (let last = -1; at < end;) {
     if (end - at < BUCKET_HEAD_BYTES) throw malformed('are cut off')
     const number = data.getUint16(at)
     const count = data.getUint32(at + 2)

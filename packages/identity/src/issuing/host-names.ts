@@ -5,8 +5,7 @@ import { parseIpAddress } from '../address/parse.ts'
 import { isDnsName } from '../certificate/certified-names.ts'
 
 export type HostName =
-  | { readonly kind: 'dns'; readonly value: string }
-  | { readonly kind: 'ip'; readonly value: Uint8Array<ArrayBuffer> }
+  { readonly kind: 'dns'; readonly value: string } | { readonly kind: 'ip'; readonly value: Uint8Array<ArrayBuffer> }
 
 /** So many names of the greatest length still fit into a certificate that our parser reads. */
 // Limit: names in a host certificate. Beyond it: `TypeError`.

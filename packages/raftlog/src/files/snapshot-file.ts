@@ -79,7 +79,7 @@ export async function readSnapshot(log: LogContext, index: bigint): Promise<Snap
     const walk = frameWalk(file, sizeBytes, log.suite)
     const chunks: Uint8Array[] = []
     let total = 0
-    for (let last = false; !last; ) {
+    for (let last = false; !last;) {
       const place = walk.place()
       const step = await walk.next()
       if (step.kind === 'end' || step.kind === 'broken')

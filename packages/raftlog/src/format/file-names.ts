@@ -12,9 +12,7 @@ const NEXT = '.next'
 // - anything else: not part of the log, left alone
 /** A parsed file name in a log's directory. Null for a file that does not belong to the log. */
 export type LogFileName =
-  | { readonly kind: 'segment' | 'snapshot'; readonly number: bigint }
-  | { readonly kind: 'temporary' }
-  | null
+  { readonly kind: 'segment' | 'snapshot'; readonly number: bigint } | { readonly kind: 'temporary' } | null
 
 /** Returns the file name of the segment with this sequence number. */
 export const segmentName = (sequence: bigint): string => `${sequence.toString().padStart(DIGITS, '0')}.log`

@@ -4,7 +4,7 @@ import { transformSync } from 'esbuild'
 import { expect } from 'vitest'
 import { ROOT } from '../../../architecture/repository.ts'
 
-/** Copies the programs of an example as JavaScript, because Node 20 runs no TypeScript. */
+/** Copies the programs of an example as JavaScript. */
 export function copyExample(project: string, example: string): void {
   const source = join(ROOT, 'examples', example)
   mkdirSync(join(project, example))

@@ -109,7 +109,7 @@ describe('the stored vectors of key wrappers and shares', () => {
 /** Written from docs/contributing/formats/log-format.md alone, with a table of logarithms instead of masks. */
 describe('an independent reader of the vectors', () => {
   const exp: number[] = []
-  for (let power = 1; exp.length < 255; ) {
+  for (let power = 1; exp.length < 255;) {
     exp.push(power)
     // Multiply by 3, which is a generator of the field.
     const doubled = power << 1
@@ -167,7 +167,7 @@ describe('an independent reader of the vectors', () => {
     const wrapped = Buffer.from(vectors.anyOf.wrapped, 'hex')
     expect(wrapped.subarray(0, 6)).toEqual(Buffer.from('LWKA\x01\x02'))
     const found: (readonly [string, Buffer])[] = []
-    for (let at = 6; at < wrapped.length; ) {
+    for (let at = 6; at < wrapped.length;) {
       const id = wrapped.subarray(at + 1, at + 1 + wrapped[at]!)
       at += 1 + id.length
       const length = wrapped.readUInt16BE(at)

@@ -31,7 +31,7 @@ async function* watchValue<Value>(
   read: (last: Value | null) => Value | null,
 ): AsyncGenerator<Value, void, void> {
   using joined = joinSignals(closed, until)
-  for (let last: Value | null = null; !joined.signal.aborted; ) {
+  for (let last: Value | null = null; !joined.signal.aborted;) {
     const value = read(last)
     if (value === null || value === last) await changed.wait(joined.signal)
     else {

@@ -53,7 +53,7 @@ function decodeEscapes(output: Buffer, lead: number, read: EscapeReader): readon
     positions[length] = position
     length += 1
   }
-  for (let at = 0; at < output.length; ) {
+  for (let at = 0; at < output.length;) {
     const sequence = output[at] === lead ? read(output, at) : null
     if (sequence === null) append(output[at] ?? 0, at)
     else for (const byte of sequence[0]) append(byte, at)

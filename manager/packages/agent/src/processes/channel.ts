@@ -55,7 +55,7 @@ function createFrameReader(onFrame: (frame: Buffer) => void): (chunk: Buffer) =>
   let frame = Buffer.alloc(FRAME_HEADER_BYTES)
   let filled = 0
   return (chunk) => {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const copied = chunk.copy(frame, filled, at)
       at += copied
       filled += copied

@@ -14,7 +14,7 @@ export function reportProgress(
   const over = new AbortController()
   const { signal } = over
   const run = async ({ call, show }: CommandProgress): Promise<void> => {
-    for (let last: string | null = null; ; ) {
+    for (let last: string | null = null; ;) {
       await pause(PROGRESS_INTERVAL_MS, undefined, { signal })
       // The command itself reports a manager that does not answer.
       const answer = await sendCall<object>(target, call, signal).catch(() => null)

@@ -45,7 +45,7 @@ done`
 
 /**
  * Process 1 inherits all orphaned processes, and Node reaps only its own children. So process 1 is replaced by a shell,
- * which starts this command again. That needs `process.execve` of Node 22.15. Without it, this process continues.
+ * which starts this command again.
  *
  * @returns the stand-ins that this process may get from that shell.
  */
@@ -56,11 +56,10 @@ export async function leaveProcessOneToShell(): Promise<SignalStandIns> {
   Reflect.deleteProperty(env, CARRIED_VARIABLES)
   if (process.pid !== 1 || !existsSync(SHELL)) return isBelowShell ? STAND_INS : []
   const dropped = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name))
-  const { execve } = process as { readonly execve?: (file: string, args: string[], env: NodeJS.ProcessEnv) => never }
   // A signal that has arrived must reach its listener first. Node looks for signals between two turns.
   await nextTurn()
   await nextTurn()
-  execve?.(SHELL, ['sh', '-c', INIT_SCRIPT, 'sh', execPath, ...execArgv, ...argv.slice(1)], {
+  process.execve?.(SHELL, ['sh', '-c', INIT_SCRIPT, 'sh', execPath, ...execArgv, ...argv.slice(1)], {
     ...env,
     [CARRIED_VARIABLES]: JSON.stringify(Object.fromEntries(dropped)),
   })

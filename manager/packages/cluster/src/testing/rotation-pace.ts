@@ -40,7 +40,7 @@ export function createRootRotationPacer(now: () => number): RootRotationPacer {
     },
     catchUp: async (store) => {
       const authority = () => requireFoundedAuthority(store.state())
-      for (let quiet = 0; quiet < MAX_PAUSES_WITHOUT_PROGRESS; ) {
+      for (let quiet = 0; quiet < MAX_PAUSES_WITHOUT_PROGRESS;) {
         const before = authority()
         const { rotation } = before
         if (rotation === null) return

@@ -111,7 +111,7 @@ export function createEventStream<Told extends Announcement>(
   }
 
   const read = async function* (signal: AbortSignal): AsyncGenerator<Event | MissedEventsNotice, void, void> {
-    for (let next = kept[0]?.number ?? total; ; ) {
+    for (let next = kept[0]?.number ?? total; ;) {
       signal.throwIfAborted()
       const entry = kept.find(({ number }) => number >= next)
       const count = (entry?.number ?? (isClosed ? total : next)) - next

@@ -1,7 +1,6 @@
 /** The nodes that may read a secret without a task: every node of a zone, or one node. */
 export type Grantee =
-  | { readonly zone: string; readonly nodeId?: never }
-  | { readonly nodeId: string; readonly zone?: never }
+  { readonly zone: string; readonly nodeId?: never } | { readonly nodeId: string; readonly zone?: never }
 
 /**
  * The prefix of a reader id, which identifies a node that reads secrets without a task. The node gets a new reader id

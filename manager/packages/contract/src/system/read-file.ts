@@ -25,7 +25,7 @@ export function readBeginning(path: string, maxBytes: number): Buffer {
   const file = openSync(path, 'r')
   try {
     let bytes = Buffer.alloc(Math.min(maxBytes, Math.max(FIRST_BUFFER_BYTES, fstatSync(file).size + 1)))
-    for (let size = 0; ; ) {
+    for (let size = 0; ;) {
       const count = readSync(file, bytes, size, bytes.length - size, null)
       size += count
       if (count === 0 || size === maxBytes) return bytes.subarray(0, size)

@@ -133,7 +133,7 @@ export async function removeNodesOfRemovedJoinRules({ store, now, recheck }: Ope
     [...valuesOfMap(joinRules.nodes)].filter(
       ({ nodeId, rule }) => lookUpEntry(joinRules.rules, rule) === null && nodeOf(membership, nodeId) !== null,
     )
-  for (let after = store.state(); listNodesWithoutRule(after).length > 0; )
+  for (let after = store.state(); listNodesWithoutRule(after).length > 0;)
     after = await store.commit((state) =>
       listNodesWithoutRule(state)
         .slice(0, REMOVALS_PER_LOG_ENTRY)

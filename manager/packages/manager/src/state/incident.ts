@@ -37,8 +37,7 @@ export interface Retirement<Cluster> extends Incident<Cluster> {
 
 /** Either the measures for an incident, or the reason why the state part needs none. */
 export type IncidentResponse<State, Command, Facts> =
-  | ((state: State, facts: Facts) => Iterable<Measure<State, Command>>)
-  | { readonly unaffected: string }
+  ((state: State, facts: Facts) => Iterable<Measure<State, Command>>) | { readonly unaffected: string }
 
 /** What each kind of incident means for a state part. */
 export interface IncidentResponses<State, Command, Cluster> {

@@ -8,10 +8,7 @@ import { activeNodeReadersOf, type GrantsState } from './parts/grant-book.ts'
 // The sequence number of the eviction list records the time of the last restore. An event of its own would be
 // unreadable for managers of older releases, and a restore must work with them.
 
-/**
- * A clock that shows an earlier time must be wrong. Node.js 20.19, the oldest version that runs this program, is from
- * March 2025.
- */
+/** A clock that shows an earlier time must be wrong, because no release of this program is that old. */
 export const EARLIEST_PLAUSIBLE_TIME: number = Date.UTC(2025, 0, 1)
 /** Up to this time, the sequence numbers fit into the 48 bits of an eviction list. */
 const LATEST_PLAUSIBLE_TIME = Date.UTC(2400, 0, 1)

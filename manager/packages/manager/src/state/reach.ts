@@ -23,8 +23,7 @@ export interface ReachQuestion<Cluster = unknown> {
 
 /** Either those who can read a value because of a state part, or the reason why the state part gives no access. */
 export type ReaderDeclaration<State, Cluster> =
-  | ((state: State, question: ReachQuestion<Cluster>) => Iterable<SecretReader>)
-  | { readonly none: string }
+  ((state: State, question: ReachQuestion<Cluster>) => Iterable<SecretReader>) | { readonly none: string }
 
 /** Whether a new task on a worker of this zone can get the secret. */
 export const reachesTasksOfZone = ({ zones, isForOneTask }: SecretWithValue, zone: string | undefined): boolean =>

@@ -43,15 +43,7 @@ export interface TaskRequirements extends TaskFieldsRequiringNodeAbilities, Requ
  * other reason is known.
  */
 export type PlacementObstacle =
-  | 'role'
-  | 'zone'
-  | 'labels'
-  | 'secrets'
-  | 'drained'
-  | 'unable'
-  | 'away'
-  | 'engine'
-  | 'full'
+  'role' | 'zone' | 'labels' | 'secrets' | 'drained' | 'unable' | 'away' | 'engine' | 'full'
 
 export type NodePresenceLookup = Pick<PresenceTracker, 'abilitiesOf' | 'get'>
 

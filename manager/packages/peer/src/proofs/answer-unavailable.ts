@@ -22,7 +22,7 @@ function replaceHttp1Status(response: ServerResponse, keeps: KeepsStatus): void 
 function replaceHttp2Status(stream: ServerHttp2Stream, keeps: KeepsStatus): void {
   const respond = stream.respond.bind(stream)
   stream.respond = (given, options) => {
-    const headers: OutgoingHttpHeaders = given ?? {}
+    const headers = (given ?? {}) as OutgoingHttpHeaders
     const isKept = Array.isArray(given) || keeps(Number(headers[':status'] ?? 200))
     respond(isKept ? headers : { ...headers, ':status': UNAVAILABLE_STATUS }, options)
   }

@@ -92,20 +92,12 @@ async function peekStreamBody(request: NodeJsRequest, maxBytes: number): Promise
   })
 }
 
-/**
- * Keeps each clone alive for as long as the body of its original. When Node.js 20 collects a clone, it cancels the body
- * of the original.
- */
-const clonesByBody = new WeakMap<object, Request>()
-
 async function peekFetchBody(request: Request, maxBytes: number): Promise<Uint8Array> {
   if (request.body === null) return NO_BODY
   if (request.bodyUsed || request.body.locked) throw bodyAlreadyReadError()
-  const clone = request.clone()
-  clonesByBody.set(request.body, clone)
-  const reader = (clone.body as ReadableStream<Uint8Array>).getReader()
+  const reader = (request.clone().body as ReadableStream<Uint8Array>).getReader()
   const chunks: Uint8Array[] = []
-  for (let size = 0; size <= maxBytes; ) {
+  for (let size = 0; size <= maxBytes;) {
     const { done, value } = await reader.read().catch(() => {
       throw bodyCutOffError()
     })

@@ -52,11 +52,7 @@ export async function readFetchArguments(input: Request | URL | string, passed: 
  * plain object that it spreads.
  */
 function toProofHeaders(proof: string): Headers {
-  const headers = new Headers({ [PROOF_HEADER]: proof })
-  // On Node 20, a spread would copy these internal fields, and `fetch` would refuse the copy.
-  for (const field of Object.getOwnPropertySymbols(headers))
-    Object.defineProperty(headers, field, { enumerable: false })
-  return Object.assign(headers, { [PROOF_HEADER]: proof })
+  return Object.assign(new Headers({ [PROOF_HEADER]: proof }), { [PROOF_HEADER]: proof })
 }
 
 export function sendWithProof(request: OutgoingRequest, proof: string): Promise<Response> {

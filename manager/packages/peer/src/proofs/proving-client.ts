@@ -80,7 +80,7 @@ export function createSigningHttpClient(options: SigningHttpClientOptions): Pick
     let response = await sendWithProof(request, prove(date))
     // Each further proof has the id of the first, so no verifier accepts two of them. With the instant of the first, that
     // also holds over a restart.
-    for (const refusals: Refusal[] = []; dating.learn(origin, response); ) {
+    for (const refusals: Refusal[] = []; dating.learn(origin, response);) {
       const sent: SentProof = { ...date, isUpload: digest !== EMPTY_CONTENT_DIGEST, readSince, refusals }
       const again = await unlessAborted(dating.redate(origin, sent, response), signal)
       // With a `Request` of `fetch`, the verifier cannot replace the status 401, which a caller may take for a removal.

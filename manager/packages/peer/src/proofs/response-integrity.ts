@@ -2,9 +2,6 @@ import { hashStream } from './outgoing-body.ts'
 
 const DIGEST_PATTERN = /(sha(?:256|384|512))-([^\s=?]*)/gi
 
-/** When Node.js 20 collects a clone, it cancels the body of the original. */
-const clonesByBody = new WeakMap<object, Response>()
-
 /**
  * Checks the option `integrity` by the rules of Subresource Integrity: one digest of the strongest named algorithm has
  * to match. `fetch` cannot do it, because it would also check each redirect and each refusal that is repeated.
@@ -18,9 +15,7 @@ export async function checkIntegrity(response: Response, integrity: string): Pro
   }))
   const strongest = ['sha512', 'sha384', 'sha256'].find((name) => named.some(({ algorithm }) => algorithm === name))
   if (strongest === undefined) return
-  const clone = response.clone()
-  clonesByBody.set(response.body ?? response, clone)
-  const found = await hashStream(strongest, clone.body)
+  const found = await hashStream(strongest, response.clone().body)
   if (named.some(({ algorithm, digest }) => algorithm === strongest && digest === found)) return
   const hint = response.ok ? '' : ` in a response with the status ${response.status}`
   throw new TypeError('fetch failed', { cause: new Error(`integrity mismatch${hint}`) })

@@ -113,7 +113,7 @@ export async function readChunks(
   const data = new Uint8Array(Number(bytes))
   let previous: Uint8Array = NO_TAG
   let at = 0
-  for (let number = 0; number < chunks; ) {
+  for (let number = 0; number < chunks;) {
     signal.throwIfAborted()
     const page = await readPage(view, id, { number, withRest: atOnce && number === 0 }, signal)
     if (page.kvs.length === 0) return null

@@ -19,7 +19,7 @@ export async function splitStdoutAndStderr(
   let missingBytes = 0
   try {
     for await (const chunk of frames) {
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const part = chunk.subarray(at, at + (missingBytes > 0 ? missingBytes : FRAME_HEADER_BYTES - header.length))
         at += part.length
         if (missingBytes > 0) {

@@ -38,7 +38,7 @@ const splitWords = (line: string): readonly string[] => line.split(/[\s"';&|()=]
 
 /** Returns the content of the first file in a tar archive. */
 function readFirstFile(archive: Buffer): string {
-  for (let at = 0; at < archive.length; ) {
+  for (let at = 0; at < archive.length;) {
     const size = Math.abs(Number.parseInt(archive.toString('latin1', at + 124, at + 136), 8)) || 0
     const start = at + TAR_BLOCK_BYTES
     // An extended header has the type `x`.

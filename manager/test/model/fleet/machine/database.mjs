@@ -1,5 +1,4 @@
 // The database of replicas, and its client. It keeps the data in memory, and is reached over the simulated network.
-import { isBuiltin } from 'node:module'
 import { connect, createServer } from 'node:net'
 import { deserialize, serialize } from 'node:v8'
 import { failureOf } from './outbox.mjs'
@@ -16,7 +15,7 @@ const KEY_VALUE_CALLS = ['range', 'txn', 'compact', 'grantLease', 'keepLease', '
 /** The ready-made store runs where the checkout and the version of Node have it. */
 async function openStore() {
   const { memoryStore, sqliteStore } = await load('identity/node')
-  if (sqliteStore === undefined || !isBuiltin('node:sqlite')) return memoryStore?.()
+  if (sqliteStore === undefined) return memoryStore?.()
   const store = sqliteStore(':memory:')
   // The first call loads code, which takes real time.
   await store.read('ca', 0)
@@ -103,7 +102,7 @@ export const replicaLog = (host) => ({
     return {
       ...Object.fromEntries(KEY_VALUE_CALLS.map(methodOf)),
       async *watch(range, revision, { signal }) {
-        for (let from = revision; ; ) {
+        for (let from = revision; ;) {
           const change = await call('nextChange', [range, from], signal)
           if (change === null) continue
           from = change.events.at(-1).modRevision + 1n

@@ -50,7 +50,7 @@ async function runStep({ times, inputs }) {
 
 function readExactly(length) {
   const bytes = Buffer.allocUnsafe(length)
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const count = readSync(CHANNEL, bytes, at, length - at, null)
     if (count === 0) process.exit(0)
     at += count
@@ -62,6 +62,6 @@ process.on('beforeExit', () => {
   const [timerAt, shortTimerAt] = [nextTimer(), nextTimer(SHORT_TIMER_MS)].map((timer) => timer?.dueAt ?? Infinity)
   const body = serialize({ outputs: outbox.splice(0), timerAt, shortTimerAt })
   const message = Buffer.concat([Buffer.from(Uint32Array.of(body.length).buffer), body])
-  for (let at = 0; at < message.length; ) at += write(CHANNEL, message, at)
+  for (let at = 0; at < message.length;) at += write(CHANNEL, message, at)
   setImmediate(runStep, deserialize(readExactly(readExactly(4).readUInt32LE())))
 })

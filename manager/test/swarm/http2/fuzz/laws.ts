@@ -22,7 +22,7 @@ const FLOOD_BYTES = 9 * 1024
 
 /** The whole frames in some bytes, each with the position of its end. */
 function* framesIn(bytes: Buffer, from: number): Generator<Frame & { readonly end: number }, void> {
-  for (let at = from; at + 9 <= bytes.length; ) {
+  for (let at = from; at + 9 <= bytes.length;) {
     const end = at + 9 + bytes.readUIntBE(at, 3)
     if (end > bytes.length) return
     const stream = bytes.readUInt32BE(at + 5) & 0x7fff_ffff

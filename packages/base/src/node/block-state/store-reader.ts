@@ -54,8 +54,7 @@ export function lastPositionOf(reader: Pick<StoreReader<unknown>, 'last'>): Posi
  * - `rolled-back`: the store has lost or replaced a known record.
  */
 type ReadStatus =
-  | { readonly kind: 'current' | 'store-failed' | 'behind' }
-  | { readonly kind: 'rolled-back'; readonly error: Error }
+  { readonly kind: 'current' | 'store-failed' | 'behind' } | { readonly kind: 'rolled-back'; readonly error: Error }
 
 /** What the functions of one reader share. */
 interface ReaderContext<State, Event> {

@@ -112,7 +112,9 @@ export function recognizeSqlite(given: unknown): SqlDatabase {
   if (typeof given === 'string' && given !== '') {
     if (hasMethod(process.getBuiltinModule('node:sqlite'), 'DatabaseSync'))
       return { library: 'sqlite-file', handle: given }
-    throw new TypeError('sqliteStore: a path needs Node 22.13 or newer; give a database of better-sqlite3')
+    throw new TypeError(
+      'sqliteStore: a path needs node:sqlite, which this runtime lacks; give a database of better-sqlite3',
+    )
   }
   // A database of `node:sqlite` skips `unwrap`, which reads `isTransaction`. That getter throws on a closed database.
   const handle = isSynchronousSqlite(given) ? given : unwrap('sqliteStore', given)

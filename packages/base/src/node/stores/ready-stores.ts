@@ -110,8 +110,8 @@ function storeInMemory(handle: object, prefix: string): ReadyStore {
 
 /**
  * Creates a `Store` in SQLite. Give it a database of `node:sqlite` or `better-sqlite3`, or your Knex, Sequelize,
- * Drizzle or TypeORM. On Node 22.13 or newer, you can also give the path of a file. No other SQLite library in this
- * process may open that file, because two libraries ignore each other's locks.
+ * Drizzle or TypeORM. You can also give the path of a file. No other SQLite library in this process may open that
+ * file, because two libraries ignore each other's locks.
  *
  * @example
  * ```ts

@@ -1,7 +1,7 @@
 // Converts public keys to and from the forms that `node:crypto` takes. Each function chooses the fastest form, because
 // a conversion can cost more than the signature itself.
 
-import { createPublicKey, type JsonWebKey, type JsonWebKeyInput, KeyObject, webcrypto } from 'node:crypto'
+import { createPublicKey, type JsonWebKeyInput, KeyObject, webcrypto } from 'node:crypto'
 import type { NodeKeyType } from '../../key-types.ts'
 import type { VerificationKey } from '../../ports.ts'
 
@@ -62,6 +62,9 @@ const PREFIXES: Readonly<Record<NodeKeyType, Uint8Array>> = {
 }
 
 /** Encodes a public JWK as DER SubjectPublicKeyInfo. Node's own encoder takes longer than a signature. */
-export function encodePublicJwk({ x = '', y = '' }: JsonWebKey, keyType: NodeKeyType): Uint8Array<ArrayBuffer> {
+export function encodePublicJwk(
+  { x = '', y = '' }: webcrypto.JsonWebKey,
+  keyType: NodeKeyType,
+): Uint8Array<ArrayBuffer> {
   return new Uint8Array(Buffer.concat([PREFIXES[keyType], Buffer.from(x, 'base64url'), Buffer.from(y, 'base64url')]))
 }

@@ -4,7 +4,7 @@
 import { emitWarning } from '@leastwise/base/node'
 
 /** These releases call `getPeerX509Certificate` for each verified client, and never free the client's issuers. */
-const LEAKING_NODE = /^(?:24\.21|26\.8)\./
+const LEAKING_NODE = /^26\.8\./
 /** A short program loses too little to be worth a warning. */
 const CLIENTS_BEFORE_WARNING = 100
 

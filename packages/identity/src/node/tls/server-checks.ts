@@ -11,14 +11,15 @@ import { changeRequestOptions } from './private-fields.ts'
 /** A function for the option `checkServerIdentity`. It returns an error to refuse the server. */
 export type ServerCheck = (name: string, certificate: PeerCertificate) => Error | undefined
 
+/** `node:https` and `node:tls` pass the same certificate, but only the types of `node:https` show its issuers. */
+type WithCheck = Pick<RequestOptions, 'checkServerIdentity'>
+
 /**
  * Returns the check that a request brings. `got` passes Node's default check with each request. That one does not
  * count, because our check includes it. A falsy value, as from `pin && check`, is no check either.
  */
-export function checkOfRequest(request?: {
-  readonly checkServerIdentity?: ServerCheck | undefined
-}): ServerCheck | undefined {
-  const check = request?.checkServerIdentity
+export function checkOfRequest(request?: WithCheck): ServerCheck | undefined {
+  const check = request?.checkServerIdentity as ServerCheck | undefined
   const isGiven = Boolean(check)
   return check === checkHostName || !isGiven ? undefined : check
 }
@@ -65,7 +66,7 @@ export function runChecksOfRequests(agent: Agent): void {
   changeRequestOptions(agent, (options): CheckedRequest => ({ ...options, requestCheck: checkOfRequest(options) }))
   const createConnection = agent.createConnection.bind(agent)
   agent.createConnection = (target: CheckedRequest, callback) => {
-    const checkServerIdentity = allChecks(target.checkServerIdentity, target.requestCheck)
+    const checkServerIdentity = allChecks(target.checkServerIdentity as ServerCheck | undefined, target.requestCheck)
     return createConnection({ ...target, checkServerIdentity }, callback)
   }
 }

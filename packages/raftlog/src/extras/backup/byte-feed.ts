@@ -27,7 +27,7 @@ export function byteFeed(source: AsyncIterable<Uint8Array>, signal?: AbortSignal
   return {
     take: async (length) => {
       const parts: Uint8Array[] = []
-      for (let missing = length; missing > 0; ) {
+      for (let missing = length; missing > 0;) {
         await refill()
         if (isDone) throw new RaftLogError('BACKUP_TRUNCATED', 'the end of the backup is missing; copy it again')
         const part = new Uint8Array(piece.subarray(0, missing))

@@ -47,7 +47,7 @@ function statementAt(text: string, from: number): Statement {
 
 export function statementsOf(text: string): readonly Statement[] {
   const statements: Statement[] = []
-  for (let from = 0; from <= text.length; ) {
+  for (let from = 0; from <= text.length;) {
     const statement = statementAt(text, from)
     statements.push(statement)
     from += statement.text.length + 1

@@ -43,7 +43,7 @@ const byteAt = (bytes: Uint8Array, at: number): { readonly character: number; re
 function by(form: Form, unfit: string, readAt: typeof characterAt = characterAt): Escaper {
   return (value, write) => {
     let kept = 0
-    for (let at = 0; at < value.length; ) {
+    for (let at = 0; at < value.length;) {
       const read = readAt(value, at)
       if (read === null) return 'bytes that are not valid UTF-8; keep it as text, for example in base64'
       const written = form(read.character)

@@ -94,7 +94,7 @@ export function writeSecretFile(
     fchmodSync(descriptor, file.mode)
     if (finalPath !== undefined) renameSync(`${directory}/${name}`, finalPath)
     file.value.expose((bytes) => {
-      for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at)
+      for (let at = 0; at < bytes.length;) at += writeSync(descriptor, bytes, at)
     })
   } finally {
     closeSync(descriptor)

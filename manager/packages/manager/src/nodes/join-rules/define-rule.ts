@@ -1,4 +1,4 @@
-import { createPublicKey, type JsonWebKey } from 'node:crypto'
+import { createPublicKey, type webcrypto } from 'node:crypto'
 import { isAbsolute } from 'node:path'
 import { ClusterError, checkJsonText, type NewJoinRule, parseNodeLabels } from '@leastwise/contract'
 import { MAX_NODES, parseZone } from '@leastwise/identity/internal'
@@ -121,7 +121,7 @@ function buildRequiredClaims(rule: NewJoinRule): JoinRule['claims'] {
 }
 
 /** Returns null for a key of another kind than RSA and EC. An issuer may publish such keys beside those that it uses. */
-const keyTypeOf = (key: JsonWebKey): string | null =>
+const keyTypeOf = (key: webcrypto.JsonWebKey): string | null =>
   key.kty === 'RSA' || key.kty === 'EC' ? (createPublicKey({ key, format: 'jwk' }).asymmetricKeyType ?? null) : null
 
 /** Returns a JWK Set in compact form. A private key is refused, so that no private key is written to the log. */
@@ -130,7 +130,7 @@ function normalizeJwks(text: string): string {
     throw usageError(`the keys have more than ${MAX_STORED_JWKS_BYTES} bytes; leave out those that are not in use`)
   checkJsonText(text.trim(), 'the JWK Set')
   try {
-    const { keys } = JSON.parse(text.trim()) as { readonly keys: readonly JsonWebKey[] }
+    const { keys } = JSON.parse(text.trim()) as { readonly keys: readonly webcrypto.JsonWebKey[] }
     const types = keys.map(keyTypeOf)
     if (
       !keys.some((key) => ['d', 'k', 'priv'].some((name) => name in key)) &&

@@ -45,7 +45,7 @@ function createReportWriter({ store, presence, now, sleep, detectRollback, signa
   /** Meanwhile `status` names the nodes, and they cannot return. */
   const commitLater = async (reports: readonly RemovalReport[]): Promise<void> => {
     presence.fleet.addRemoved(reports.flatMap(({ nodeId, action }) => (isRefusing(action) ? nodeId : [])))
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       await sleep(RETRY_MS, { signal })
       isDone = await commit(reports).then(
         () => true,

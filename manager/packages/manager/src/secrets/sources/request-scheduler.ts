@@ -149,7 +149,7 @@ export function createRequestScheduler(width: number, clock: Clock, signal: Abor
   const pump = async (): Promise<void> => {
     // Waits a moment, so that all requests of one polling round are queued together.
     await Promise.resolve()
-    for (let isFirst = running === 0; waiting() > 0; ) {
+    for (let isFirst = running === 0; waiting() > 0;) {
       if (signal.aborted) {
         for (const turn of [urgent, queue, arrived].flatMap((turns) => turns.splice(0)))
           turn.reject(asError(signal.reason))

@@ -17,7 +17,7 @@ export async function raiseGenerationAfterUpgrade(
   { store, nodeId }: { readonly store: Pick<ClusterStore, 'commit' | 'state'>; readonly nodeId: string },
   signal: AbortSignal,
 ): Promise<void> {
-  for (let wasDue = false; ; ) {
+  for (let wasDue = false; ;) {
     await systemClock.sleep(PRESENCE_TTL_MS, { signal })
     const { address = '', reads = EVENT_GENERATION } = store.state().managers.get(nodeId) ?? {}
     const isDue = reads < EVENT_GENERATION && !(await hasOlderReplica(replica, signal))

@@ -1,4 +1,4 @@
-import { generateKeyPair, type JsonWebKey, randomBytes } from 'node:crypto'
+import { generateKeyPair, randomBytes, type webcrypto } from 'node:crypto'
 import { promisify } from 'node:util'
 import { createNotifier } from '@leastwise/base'
 import { ClusterError, errorCodeOf, type Job, parseTaskIdentity, updateSettings } from '@leastwise/contract'
@@ -20,7 +20,7 @@ const RETRY_PAUSE_MS = 1_000
 const generateRsaPair = promisify(generateKeyPair) as unknown as (
   type: 'rsa',
   options: object,
-) => Promise<{ readonly privateKey: Uint8Array; readonly publicKey: JsonWebKey }>
+) => Promise<{ readonly privateKey: Uint8Array; readonly publicKey: webcrypto.JsonWebKey }>
 
 /** JWTs are signed with RSA, since some clouds refuse ES256. */
 async function createTaskKeySet(trustDomain: TrustDomain, now: number): Promise<NewTaskKeySet> {

@@ -164,7 +164,7 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
   }
 
   const keepSession = async (signal: AbortSignal): Promise<void> => {
-    for (let wasExpired = expired(); ; ) {
+    for (let wasExpired = expired(); ;) {
       const startedAt = clock.now()
       try {
         await runSessionsWithHandover(signal, session, async (error, waiting) => {

@@ -77,7 +77,7 @@ export async function retryJoin<T>(options: RetryOptions, attempt: (address: str
     onFailed?.({ code: errorCodeForEvent(error), address, retryInMs })
     if (retryInMs > 0) await clock.sleep(retryInMs, { signal })
   }
-  for (let round = beginRound(options.addresses); ; ) {
+  for (let round = beginRound(options.addresses); ;) {
     const address = round.queue.shift() ?? round.addresses[0]
     try {
       return await attempt(address)

@@ -172,7 +172,7 @@ export async function* streamRequestMessages(
         call.onChange = null
         continue
       }
-      for (let from = 0; from < chunk.length; ) {
+      for (let from = 0; from < chunk.length;) {
         late ??= setTimeout(() => {
           message.isLate = true
           call.onChange?.()

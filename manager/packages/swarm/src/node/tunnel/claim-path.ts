@@ -16,10 +16,7 @@ export interface PathClaim {
   readonly onLateUpgrade: (request: IncomingMessage, socket: Duplex) => boolean
 }
 
-/**
- * An HTTP server with `shouldUpgradeCallback`, which decides whether a request is an upgrade. Node.js 22.21 and 24.9
- * added this callback.
- */
+/** An HTTP server with Node's `shouldUpgradeCallback`, which decides whether a request is an upgrade. */
 type HttpServer = Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean }
 
 const claimsByServer = new WeakMap<Server, Set<PathClaim>>()

@@ -40,7 +40,7 @@ async function answerCall(call: CallStream, headers: IncomingHttpHeaders, source
   let wake = (): void => undefined
   using _changes = source.onChange(() => wake())
   call.whenOver(() => wake())
-  for (let last: Uint8Array = new Uint8Array(); !call.isOver; ) {
+  for (let last: Uint8Array = new Uint8Array(); !call.isOver;) {
     const changed = new Promise<void>((resolve) => {
       wake = resolve
     })

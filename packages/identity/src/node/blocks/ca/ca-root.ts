@@ -27,11 +27,7 @@ export interface WebCryptoKey {
 }
 
 type RootKey =
-  | string
-  | Uint8Array
-  | Signer
-  | WebCryptoKey
-  | { readonly privateKey: WebCryptoKey; readonly publicKey: WebCryptoKey }
+  string | Uint8Array | Signer | WebCryptoKey | { readonly privateKey: WebCryptoKey; readonly publicKey: WebCryptoKey }
 
 /** The options of `openCa` that choose its root. */
 export interface CaRootOptions {

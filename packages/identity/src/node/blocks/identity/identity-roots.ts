@@ -138,7 +138,7 @@ const LONGEST_RETRY_MS = 60_000
 /** Tells the CA when the machine uses a new root, until the signal aborts. `wake` resolves when that may be so. */
 export async function confirmNewRoots(identity: ConfirmingIdentity, signal: AbortSignal): Promise<void> {
   const { clock, wake } = identity
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     const root = identity.adoptedRoot()
     if (root === null) {
       await wake({ signal })

@@ -86,7 +86,7 @@ export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadF
       checkBytes('the content of a file', given)
       const bytes = copyBytes(given)
       // A further round follows only if another process has written in between.
-      for (let isSaved = false; !isSaved; ) {
+      for (let isSaved = false; !isSaved;) {
         const foundId = await readId()
         // The file has these bytes already if an earlier attempt has failed only at its end.
         const isOtherContent =

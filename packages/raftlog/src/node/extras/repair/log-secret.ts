@@ -13,8 +13,7 @@ import { passphraseWrapper } from '../key-wrappers/passphrase.ts'
 
 /** The kind of secret that unlocks a log, and the file that holds it. The path `-` means standard input. */
 export type SecretSource =
-  | { readonly kind: 'none' }
-  | { readonly kind: 'unlock-key' | 'passphrase'; readonly path: string }
+  { readonly kind: 'none' } | { readonly kind: 'unlock-key' | 'passphrase'; readonly path: string }
 
 const OTHERS = 0o077
 // Ten shares or a passphrase are much shorter. A longer file is the wrong file.

@@ -187,7 +187,7 @@ type Preview = 'has-prefix' | 'pointer' | { readonly bytes: number }
 /** Searches a file for the prefixes of tokens and keys. It yields the size of each chunk that it has read. */
 function* searchPrefixes(file: number, buffer: Buffer, limit: number): Generator<number, Preview, void> {
   let bytes = 0
-  for (let kept = 0; ; ) {
+  for (let kept = 0; ;) {
     const read = readSync(file, buffer, kept, CHUNK_BYTES - kept, bytes)
     if (read === 0 || bytes > limit) return { bytes }
     const seen = buffer.subarray(0, kept + read)

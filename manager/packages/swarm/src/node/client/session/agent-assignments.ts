@@ -116,7 +116,7 @@ const SESSION_ENDED_CODES: ReadonlySet<string> = new Set([
 export async function followAssignments(running: RunningSession): Promise<void> {
   const { clock, random, emit, signal } = running
   let lastFailure = NO_FAILURE_HEADER_VALUE
-  for (let backoffMs = 0; ; ) {
+  for (let backoffMs = 0; ;) {
     try {
       await readAssignmentStream(running, lastFailure)
     } catch (error) {

@@ -62,7 +62,7 @@ async function readEvictionStream({
  */
 export async function followEvictions(options: FollowEvictionsOptions): Promise<void> {
   const { address, clock, random, emit, signal } = options
-  for (let backoffMs = 0, workedAt = clock.now(); ; ) {
+  for (let backoffMs = 0, workedAt = clock.now(); ;) {
     const startedAt = clock.now()
     try {
       await readEvictionStream(options)

@@ -81,7 +81,7 @@ async function answerSubscriptions(options: PublishOutputOptions): Promise<void>
  */
 export async function publishOutput(options: PublishOutputOptions): Promise<void> {
   const { clock, random, signal } = options
-  for (let backoffMs = 0; ; ) {
+  for (let backoffMs = 0; ;) {
     try {
       await answerSubscriptions(options)
     } catch (error) {

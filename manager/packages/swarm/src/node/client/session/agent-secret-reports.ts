@@ -29,7 +29,7 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
   )
   options.worker.onIdentityCalls?.(createServiceIdentityCalls(options), signal)
   const queue = options.worker.secretReports
-  for (let backoffMs = 0; queue !== undefined; ) {
+  for (let backoffMs = 0; queue !== undefined;) {
     const batch = await queue.take({ signal })
     try {
       const reports = batch.map(encodeSecretReport)

@@ -47,7 +47,7 @@ async function sendHeartbeats({
   const pauseAfter = createHeartbeatPauseChooser(random)
   const readings =
     onManagerTime === undefined ? null : createManagerClockSampler(clock, onManagerTime, timeTickets?.isWanted)
-  for (let pauseMs = 0; ; ) {
+  for (let pauseMs = 0; ;) {
     const request = readings?.begin(pauseMs) === true ? { sessionId, wantsTime: true } : { sessionId }
     const wasStalled = createProcessStallDetector(clock, CALL_TIMEOUT_MS)
     const answer = await runUnaryCall(
@@ -80,7 +80,7 @@ async function sendChangedLabels({ calls, description, sessionId, signal, worker
     signal.throwIfAborted()
     return
   }
-  for (let sent = description.labels; ; ) {
+  for (let sent = description.labels; ;) {
     signal.throwIfAborted()
     const labels = { ...description.labels, ...source.current() }
     if (JSON.stringify(labels) === JSON.stringify(sent)) await source.changed({ signal })
