@@ -14,9 +14,10 @@ afterEach(() => {
 
 /** From now on the system draws nothing but this byte, as a machine does that was set back and goes on another way. */
 function drawOnly(byte: number): void {
-  crypto.randomFillSync = <T extends NodeJS.ArrayBufferView>(buffer: T): T => {
-    new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.byteLength).fill(byte)
-    return buffer
+  crypto.randomFillSync = <T extends ArrayBufferLike | NodeJS.ArrayBufferView>(target: T): T => {
+    const { buffer, byteOffset, byteLength } = target as NodeJS.ArrayBufferView
+    new Uint8Array(buffer, byteOffset, byteLength).fill(byte)
+    return target
   }
   syncBuiltinESMExports()
 }

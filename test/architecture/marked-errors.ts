@@ -1,7 +1,7 @@
 // Finds a marked secret in all that an error shows.
 import { inspect } from 'node:util'
 import * as tokens from '@leastwise/tokens/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 
 /** What must never be found: sixteen bytes that are text as well, so that every kind of input can carry them. */
@@ -112,7 +112,7 @@ export function testTextParsers(parsers: readonly TextParser[]): void {
     parse(good)
     const place = fc.tuple(fc.nat(good.length), fc.nat(good.length), fc.string({ maxLength: 4 }))
     await fc.assert(
-      fc.asyncProperty(place, async ([from, cut, more]) => {
+      fc.property(place, async ([from, cut, more]) => {
         const input = good.slice(0, from) + more + MARK + good.slice(Math.max(from, cut))
         const thrown = await thrownBy(() => parse(input))
         if (thrown !== null) expect(leaksIn(shown(thrown.error))).toEqual([])

@@ -7,7 +7,7 @@ import {
   withEntry,
   withoutEntry,
 } from '@leastwise/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 
 const key = fc.oneof(
@@ -40,8 +40,8 @@ function collisions(): readonly string[] {
   return found
 }
 
-it('an ImmutableMap has the same entries as a plain Map after any sequence of changes, and is never mutated', () => {
-  fc.assert(
+it('an ImmutableMap has the same entries as a plain Map after any sequence of changes, and is never mutated', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.option(fc.nat(9))), { maxLength: 300 }), (steps) => {
       let map: ImmutableMap<number> = emptyImmutableMap()
       const plain = new Map<string, number>()
@@ -69,8 +69,8 @@ it('an ImmutableMap can hold many keys with the same hash', () => {
   expect(keys.reduce(withoutEntry, full)).toEqual(emptyImmutableMap())
 })
 
-it('an ImmutableMap can list its differences from any earlier version of the map', () => {
-  fc.assert(
+it('an ImmutableMap can list its differences from any earlier version of the map', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.option(fc.nat(9))), { maxLength: 300 }), fc.nat(300), (steps, from) => {
       let map: ImmutableMap<{ readonly at: string; readonly value: number }> = emptyImmutableMap()
       let earlier = map

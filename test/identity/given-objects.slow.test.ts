@@ -3,7 +3,7 @@ import type { DetailedPeerCertificate } from 'node:tls'
 import { createNodeKey, memoryStore, openCa, systemPorts } from '@leastwise/identity/node'
 import * as identity from '@leastwise/identity/parts'
 import { toPkcs10 } from '@leastwise/identity/x509'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
 import { CLIENT_AUTH } from '../../packages/identity/src/certificate/extensions.ts'
 import { encodeCfsslRequest, encodeCrossSignRequest } from '../../packages/identity/src/external/cfssl-request.ts'
@@ -195,7 +195,7 @@ function testCall<Given extends object>(parsed: Given, call: Call<Given>, code: 
         await expect(run(forged), name).rejects.toThrowCode(code)
       }
     }
-    await fc.assert(fc.asyncProperty(fc.nat(4095), fc.boolean(), refusesEach), { numRuns: 4 })
+    await fc.assert(fc.property(fc.nat(4095), fc.boolean(), refusesEach), { numRuns: 4 })
   })
 
   it('refuses a copy without its bytes', async () => {

@@ -5,7 +5,7 @@ import { memoryStore, openCa, type Store } from '@leastwise/identity/node'
 import { openJournal } from '@leastwise/raftlog/node'
 import { openSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { catchWarnings, openTable } from '../base/node/block-state/support.ts'
 import { DAMAGES, damagingStore } from '../support/damaging-store.ts'
@@ -106,10 +106,10 @@ it.each(Object.entries(SUBJECTS))(
   async (_name, open) => {
     catchWarnings()
     let repairs = 0
-    const property = fc.asyncProperty(scenarios, async (scenario) => {
+    const property = fc.property(scenarios, async (scenario) => {
       if (await runScenario(open, scenario)) repairs += 1
     })
-    await fc.assert(property, { seed: SEED, numRuns: RUNS, endOnFailure: true, includeErrorInReport: true })
+    await fc.assert(property, { seed: SEED, numRuns: RUNS, endOnFailure: true })
     expect(repairs).toBeGreaterThan(0)
   },
   RUNS * 10_000,

@@ -6,7 +6,7 @@ import {
   type PlaceSecretsOptions,
   type StartingTask,
 } from '@leastwise/secrets/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { imitate } from '../secrets/node/mock-fs.ts'
 import { openLinkedPair, startReceiver } from '../secrets/node/support.ts'
@@ -83,10 +83,10 @@ async function checkSequences(numRuns: number, options: PlaceSecretsOptions = {}
   // With some seeds, no task finishes during a drain. The search then continues with the next seed.
   for (let seed = SEED; seed < SEED + 5; seed += 1) {
     await fc.assert(
-      fc.asyncProperty(fc.array(steps, { minLength: 50, maxLength: 50 }), async (sequence) => {
+      fc.property(fc.array(steps, { minLength: 50, maxLength: 50 }), async (sequence) => {
         drained += await runSteps(sequence, options)
       }),
-      { seed, numRuns, endOnFailure: true, includeErrorInReport: true },
+      { seed, numRuns, endOnFailure: true },
     )
     if (drained > 0) break
   }

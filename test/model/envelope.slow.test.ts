@@ -1,6 +1,6 @@
 // A host writes, compacts, changes its keys and restarts, while the saves of its keys fail or arrive late.
 import type { Envelope, KeyStore } from '@leastwise/raftlog'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { MemoryKeys, open, wrapperFor } from '../raftlog/envelope/envelope-bed.ts'
 import '../support/seeded-laws.ts'
@@ -148,7 +148,7 @@ it.each([
   ['a late save overtakes its retries', false],
   ['a conditional save arrives at any time', true],
 ])('each acknowledged record of an envelope stays readable if %s', async (_, isConditional) => {
-  const property = fc.asyncProperty(STEPS, async (steps) => {
+  const property = fc.property(STEPS, async (steps) => {
     const keys = Object.assign(new FaultyKeys(), { isConditional })
     const host = new Host(keys, await open(keys, { unlockKey: wrapperFor(1), create: true }))
     host.write()

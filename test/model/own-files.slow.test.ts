@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import type { StartingTask } from '@leastwise/secrets/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { openLinkedPair, startReceiver } from '../secrets/node/support.ts'
 import { freshRoot } from '../secrets/node/tmpfs-root.ts'
@@ -93,10 +93,9 @@ it('a program reads only its own last files, which end with it, under random upd
   ...requires('tmpfs', 'namespaces'),
   timeout: RUNS * 90_000,
 }, async () => {
-  await fc.assert(fc.asyncProperty(fc.array(steps, { minLength: 20, maxLength: 20 }), runSteps), {
+  await fc.assert(fc.property(fc.array(steps, { minLength: 20, maxLength: 20 }), runSteps), {
     seed: SEED,
     numRuns: RUNS,
     endOnFailure: true,
-    includeErrorInReport: true,
   })
 })

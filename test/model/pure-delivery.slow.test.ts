@@ -17,7 +17,7 @@ import {
   withdraw,
 } from '@leastwise/secrets'
 import { chooseTmpfs } from '@leastwise/secrets/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { requires } from '../support/probes.ts'
 import '../support/seeded-laws.ts'
@@ -118,7 +118,7 @@ for (const [place, open, needs] of [
   describe(`deliver with replace, ${place}`, needs, () => {
     it('leaves the files of the last successful call, however the calls overlap or fail', async () => {
       const { mount, read } = open()
-      const property = fc.asyncProperty(ROUNDS, async (rounds) => {
+      const property = fc.property(ROUNDS, async (rounds) => {
         await withdraw(mount, TASK)
         let expected: Files | null = null
         for (const { deliveries, isWithdrawn } of rounds) {
@@ -155,7 +155,7 @@ for (const [place, open, needs] of [
 
     it('follows the catalogue, also if a secret is removed and created again between two polls', async () => {
       const { mount, read } = open()
-      const property = fc.asyncProperty(CHANGES, async (steps) => {
+      const property = fc.property(CHANGES, async (steps) => {
         await withdraw(mount, TASK)
         const server = createServer()
         using hold = createHold<GrantedTask>()

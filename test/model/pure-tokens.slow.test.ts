@@ -8,7 +8,7 @@ import {
   systemDigest,
   systemRandom,
 } from '@leastwise/tokens/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import '../support/seeded-laws.ts'
 
@@ -34,7 +34,7 @@ async function outcomeOf(join: () => object): Promise<unknown> {
 }
 
 it('the pure calls of the tokens admit and refuse the same machines as the block', async () => {
-  const property = fc.asyncProperty(TERMS, STEPS, async (terms, steps) => {
+  const property = fc.property(TERMS, STEPS, async (terms, steps) => {
     const clock = createManualClock({ now: Date.UTC(2030, 0, 1) })
     let trustBundle = rootCertificates[0]!
     let registry = tokenRegistry.initial

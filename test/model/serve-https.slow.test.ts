@@ -12,7 +12,7 @@ import {
   type Store,
 } from '@leastwise/identity/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { send, watchWarnings } from '../identity/blocks/protocol/support.ts'
 import { closedAtEnd, listen, newCsr } from '../identity/blocks/support.ts'
@@ -181,10 +181,10 @@ it(
     watchWarnings()
     const made = new Set<string>()
     await fc.assert(
-      fc.asyncProperty(fc.array(steps, { minLength: 25, maxLength: 25 }), async (sequence) => {
+      fc.property(fc.array(steps, { minLength: 25, maxLength: 25 }), async (sequence) => {
         for (const call of await runSteps(sequence)) made.add(call)
       }),
-      { seed: SEED, numRuns: RUNS, endOnFailure: true, includeErrorInReport: true },
+      { seed: SEED, numRuns: RUNS, endOnFailure: true },
     )
     expect(made).toEqual(new Set(CALLS))
   },

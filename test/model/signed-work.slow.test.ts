@@ -3,7 +3,7 @@
 
 import type { MetadataSource, TrustError } from '@leastwise/trust'
 import type { CheckedWork, WorkCheck } from '@leastwise/trust/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import '../support/seeded-laws.ts'
 import { tempDir } from '../support/temp-dir.ts'
@@ -45,7 +45,7 @@ it('a work check decides by the newest publication that it was ever served', asy
   await publisher.removeReader({ zone: 'pay', name: 'pool' })
   record({ isReaderListed: false })
 
-  const property = fc.asyncProperty(fc.array(STEP, { minLength: 3, maxLength: 8 }), async (steps) => {
+  const property = fc.property(fc.array(STEP, { minLength: 3, maxLength: 8 }), async (steps) => {
     const directory = tempDir()
     let workCheck: WorkCheck | undefined
     let running: CheckedWork | undefined

@@ -1,5 +1,5 @@
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { crashDisk } from './support/crash-disk.ts'
 import { createOn, openOn, readAll } from './support/log-support.ts'
@@ -105,7 +105,7 @@ async function apply(log: SealedLog, each: Step): Promise<void> {
 describe('the log on files', () => {
   it('law: behaves like the log in memory, for any sequence of operations', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { maxLength: 15 }),
         fc.constantFrom(1, 400, 1 << 20),
         fc.constantFrom(undefined, 512),

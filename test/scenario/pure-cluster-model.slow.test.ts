@@ -1,7 +1,7 @@
 // Two servers of `examples/pure-cluster` share a row. They get random calls, while writes fail, lose their answer, or
 // are overtaken by the other server. Each answer must be the one of a plain model.
 import { generateUnlockKey } from '@leastwise/tokens/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import {
   buildPureExample,
@@ -226,7 +226,7 @@ it('two servers answer as a plain model does, whatever happens to their writes',
   const seen = new Set<string>()
   const steps = fc.array(step, { minLength: 40, maxLength: 40 })
   await fc.assert(
-    fc.asyncProperty(steps, (each) => runSteps(each, seen)),
+    fc.property(steps, (each) => runSteps(each, seen)),
     { seed: 1, numRuns: 12, endOnFailure: true, plugins: [fc.unbiased()] },
   )
   // The seed must reach each fault, and the races that the rule is for.

@@ -1,5 +1,5 @@
 import { type Reference, SecretsError } from '@leastwise/secrets/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { MAX_OWNER_ID, parseReference } from '../../packages/secrets/src/reference.ts'
 import { parseSecretName } from '../../packages/secrets/src/secret-name.ts'
@@ -26,15 +26,15 @@ function parsed(text: string): Reference | null {
   }
 }
 
-it('a formatted reference parses to the same value', () => {
-  fc.assert(
+it('a formatted reference parses to the same value', async () => {
+  await fc.assert(
     fc.property(reference, (one) => {
       expect(parseReference(formatReference(one))).toEqual(one)
     }),
   )
 })
 
-it('parseReference gives a coded error, or a value with one canonical form, for any text', () => {
+it('parseReference gives a coded error, or a value with one canonical form, for any text', async () => {
   const near = fc
     .array(
       fc.tuple(
@@ -44,7 +44,7 @@ it('parseReference gives a coded error, or a value with one canonical form, for 
       ),
     )
     .map((parts) => parts.map((part) => part.join('')).join(','))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.string({ unit: codePoint }), near), (text) => {
       const one = parsed(text)
       if (one !== null) expect(parsed(formatReference(one))).toEqual(one)

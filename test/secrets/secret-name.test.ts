@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { MAX_SECRET_NAME_LENGTH } from '../../packages/secrets/src/limits.ts'
 import { parseSecretName } from '../../packages/secrets/src/secret-name.ts'
@@ -26,7 +26,7 @@ describe('parseSecretName', () => {
     expect(() => parseSecretName(name)).toThrowCode('SECRET_NAME_INVALID')
   })
 
-  it('agrees with a simple character-by-character check, for any text', () => {
+  it('agrees with a simple character-by-character check, for any text', async () => {
     const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789'
     const allowed = (text: string): boolean =>
       text.length >= 1 &&
@@ -35,7 +35,7 @@ describe('parseSecretName', () => {
       letters.includes(text.charAt(0)) &&
       letters.includes(text.charAt(text.length - 1))
     const near = fc.string({ unit: fc.constantFrom('a', 'Z', '5', '-', '_', '.', '/', 'é'), maxLength: 70 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(near, fc.string()), (text) => {
         if (allowed(text)) expect(parseSecretName(text)).toBe(text)
         else expect(() => parseSecretName(text)).toThrowCode('SECRET_NAME_INVALID')

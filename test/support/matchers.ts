@@ -61,7 +61,7 @@ if (shared.areBytesCompared === undefined) {
 chai.config.useProxy = false
 
 declare module 'vitest' {
-  interface Matchers<T> {
-    toThrowCode: (code: string) => T
+  interface Matchers<R, T> {
+    toThrowCode: (code: string) => R
   }
 }

@@ -7,7 +7,7 @@ import {
   TokenSecret,
   UnlockKey,
 } from '@leastwise/tokens/internal'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseId } from '../../packages/tokens/src/id.ts'
 import { codePoint } from '../support/code-point.ts'
@@ -47,8 +47,8 @@ const mangled = (text: string) =>
     .map(([at, cut, put]) => text.slice(0, at) + put + text.slice(at + cut))
 
 describe('join tokens', () => {
-  it('are unchanged after formatting and parsing', () => {
-    fc.assert(
+  it('are unchanged after formatting and parsing', async () => {
+    await fc.assert(
       fc.property(bytes(32), bytes(16), (trustDigest, secret) => {
         const text = formatJoinToken({ trustDigest, secret: new TokenSecret(secret) })
         const parsed = parseJoinToken(text)
@@ -61,13 +61,13 @@ describe('join tokens', () => {
     )
   })
 
-  it('are accepted only in their canonical form, and any other text is refused with a code', () => {
+  it('are accepted only in their canonical form, and any other text is refused with a code', async () => {
     const inputs = fc.oneof(
       tokenLike,
       mangled(engineVectors[0]!.tokens[0]!.text),
       mangled(joinTokenVectors.at(-1)!.text),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(inputs, (text) => [text, null].includes(readToken(text))),
       { numRuns: 2000 },
     )
@@ -84,20 +84,20 @@ describe('join tokens', () => {
 })
 
 describe('unlock keys', () => {
-  it('are unchanged after formatting and parsing', () => {
-    fc.assert(
+  it('are unchanged after formatting and parsing', async () => {
+    await fc.assert(
       fc.property(bytes(32), (key) => parseUnlockKey(formatUnlockKey(new UnlockKey(key))).expose(toHex) === toHex(key)),
     )
   })
 
-  it('are accepted only in their canonical form, and any other text is refused with a code', () => {
+  it('are accepted only in their canonical form, and any other text is refused with a code', async () => {
     const letters = fc.string({ unit: oneOf('ABCDwxyz0189+/=-_ \n'), maxLength: 50 })
     const inputs = fc.oneof(
       fc.string({ unit: codePoint, maxLength: 100 }),
       letters.map((text) => `SWMKEY-1-${text}`),
       mangled('SWMKEY-1-AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8'),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(inputs, (text) => [text, null].includes(readKey(text))),
       { numRuns: 2000 },
     )
@@ -105,8 +105,8 @@ describe('unlock keys', () => {
 })
 
 describe('ids', () => {
-  it('are accepted by parseId if createId has made them', () => {
-    fc.assert(
+  it('are accepted by parseId if createId has made them', async () => {
+    await fc.assert(
       fc.property(bytes(17), (random) => {
         const id = createId({ bytes: () => Uint8Array.from(random) })
         return parseId(id) === id
@@ -114,9 +114,9 @@ describe('ids', () => {
     )
   })
 
-  it('are accepted unchanged or refused with a code, for any text', () => {
+  it('are accepted unchanged or refused with a code, for any text', async () => {
     const inputs = fc.oneof(fc.string({ unit: codePoint, maxLength: 40 }), mangled('hvy0lj3x0b883f8e30fyp2172'))
-    fc.assert(
+    await fc.assert(
       fc.property(inputs, (text) => [text, null].includes(readId(text))),
       { numRuns: 2000 },
     )

@@ -1,7 +1,7 @@
 // The attacker is external, has one join token, and wants certificates for more keys than the token has uses.
 import { createNodeKey } from '@leastwise/identity/node'
 import { memoryStore, openJoinTokens } from '@leastwise/tokens/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { UTF8_STRING } from '../../packages/identity/src/der/tags.ts'
 import { encodeCommonName } from '../../packages/identity/src/node/blocks/request-subject.ts'
@@ -52,7 +52,7 @@ describe('the uses of a join token', () => {
       form: fc.constantFrom(...Object.keys(FORMS)),
     })
     const steps = fc.array(step, { minLength: 8, maxLength: 16 })
-    const property = fc.asyncProperty(fc.integer({ min: 1, max: 4 }), steps, async (uses, sequence) => {
+    const property = fc.property(fc.integer({ min: 1, max: 4 }), steps, async (uses, sequence) => {
       const { token } = await tokens.create({ role: 'worker', uses })
       const admitted = new Set<number>()
       await Promise.all(

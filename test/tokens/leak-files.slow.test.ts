@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { findLeaks } from '@leastwise/tokens'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { byteReader } from '../../packages/tokens/src/node/extras/leak-scanner/leak-byte-reader.ts'
 import { createByteScanner } from '../../packages/tokens/src/node/extras/leak-scanner/leak-bytes.ts'
@@ -345,8 +345,8 @@ describe('the byte scanner', () => {
   // Mixed encodings occur, for example, when another program has appended to a file.
   const content = fc.array(part, { minLength: 1, maxLength: 3 }).map((parts) => Buffer.concat(parts))
 
-  it('finds the same leaks however the bytes are split', () => {
-    fc.assert(
+  it('finds the same leaks however the bytes are split', async () => {
+    await fc.assert(
       fc.property(content, fc.integer({ min: 1, max: 120 }), (bytes, step) => {
         const cut = createByteScanner()
         const found = []

@@ -1,6 +1,6 @@
 import { splitUnlockKey } from '@leastwise/raftlog'
 import { findLeaks, formatUnlockKey, redact, TokenSecret, UnlockKey } from '@leastwise/tokens/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createLeakScanner } from '../../packages/tokens/src/extras/leak-scanner/leak-scanner.ts'
 import { codePoint } from '../support/code-point.ts'
@@ -63,8 +63,8 @@ const pieces = (whole: string, cuts: readonly number[]): readonly string[] => {
 }
 
 describe('the leak scanner', () => {
-  it('finds the same leaks as a naive scan that parses every candidate substring', () => {
-    fc.assert(
+  it('finds the same leaks as a naive scan that parses every candidate substring', async () => {
+    await fc.assert(
       fc.property(text, (whole) => {
         expect(findLeaks(whole)).toEqual(naiveScan(whole))
       }),
@@ -72,8 +72,8 @@ describe('the leak scanner', () => {
     )
   })
 
-  it('finds a secret that is inserted into any text, at the right position', () => {
-    fc.assert(
+  it('finds a secret that is inserted into any text, at the right position', async () => {
+    await fc.assert(
       fc.property(text, planted, text, (before, { text: secret, kind, digestPrefix }, after) => {
         const lines = before.split('\n')
         expect(findLeaks(before + secret + after)).toContainEqual({
@@ -89,8 +89,8 @@ describe('the leak scanner', () => {
     )
   })
 
-  it('finds the same leaks however the text is split', () => {
-    fc.assert(
+  it('finds the same leaks however the text is split', async () => {
+    await fc.assert(
       fc.property(text, fc.array(fc.nat(1000), { maxLength: 12 }), (whole, cuts) => {
         const scanner = createLeakScanner()
         expect(pieces(whole, cuts).flatMap((piece) => scanner.push(piece))).toEqual(findLeaks(whole))
@@ -99,8 +99,8 @@ describe('the leak scanner', () => {
     )
   })
 
-  it('finds the same leaks character by character, and reports each leak at its last character', () => {
-    fc.assert(
+  it('finds the same leaks character by character, and reports each leak at its last character', async () => {
+    await fc.assert(
       fc.property(text, (whole) => {
         const scanner = createLeakScanner()
         const told = whole.split('').flatMap((unit, at) => scanner.push(unit).map((leak) => ({ leak, at })))
@@ -113,8 +113,8 @@ describe('the leak scanner', () => {
 })
 
 describe('redact', () => {
-  it('leaves no leak, and changes nothing in a second call', () => {
-    fc.assert(
+  it('leaves no leak, and changes nothing in a second call', async () => {
+    await fc.assert(
       fc.property(text, (whole) => {
         const clean = redact(whole)
         expect(naiveScan(clean)).toEqual([])
@@ -124,8 +124,8 @@ describe('redact', () => {
     )
   })
 
-  it('replaces the secrets and nothing else', () => {
-    fc.assert(
+  it('replaces the secrets and nothing else', async () => {
+    await fc.assert(
       fc.property(text, (whole) => {
         const secret = new Set<number>()
         for (const { kind, offset, length } of naiveScan(whole)) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   emptyMap,
@@ -17,8 +17,8 @@ const edits = fc.array(
   { maxLength: 60 },
 )
 
-it('a persistent map behaves like a Map, and leaves every earlier version unchanged', () => {
-  fc.assert(
+it('a persistent map behaves like a Map, and leaves every earlier version unchanged', async () => {
+  await fc.assert(
     fc.property(edits, (list) => {
       const oracle = new Map<string, number>()
       let map: PersistentMap<number> = emptyMap()
@@ -37,8 +37,8 @@ it('a persistent map behaves like a Map, and leaves every earlier version unchan
   )
 })
 
-it('a persistent map has the same structure for the same entries, after any history', () => {
-  fc.assert(
+it('a persistent map has the same structure for the same entries, after any history', async () => {
+  await fc.assert(
     fc.property(edits, (list) => {
       let map: PersistentMap<number> = emptyMap()
       const oracle = new Map<string, number>()
@@ -66,8 +66,8 @@ const entries = fc.array(fc.tuple(name, fc.integer()), { maxLength: 40 })
 const mapOf = (list: readonly (readonly [string, number])[]): PersistentMap<number> =>
   list.reduce((map, [key, value]) => put(map, key, value), emptyMap<number>())
 
-it('removing many keys, also repeated and missing ones, gives the map that never had them', () => {
-  fc.assert(
+it('removing many keys, also repeated and missing ones, gives the map that never had them', async () => {
+  await fc.assert(
     fc.property(entries, fc.array(name, { maxLength: 40 }), (list, keys) => {
       const map = mapOf(list)
       expect(remove(map, keys)).toEqual(mapOf(list.filter(([key]) => !keys.includes(key))))
@@ -82,9 +82,9 @@ it('removing many keys, also repeated and missing ones, gives the map that never
   )
 })
 
-it('mapValues gives the map of the new values, and shares a map in which nothing changes', () => {
+it('mapValues gives the map of the new values, and shares a map in which nothing changes', async () => {
   const halveEven = (value: number): number => (value % 2 === 0 ? value / 2 : value)
-  fc.assert(
+  await fc.assert(
     fc.property(entries, (list) => {
       const map = mapOf(list)
       expect(mapValues(map, halveEven)).toEqual(mapOf(list.map(([key, value]) => [key, halveEven(value)])))

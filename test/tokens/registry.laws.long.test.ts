@@ -8,7 +8,7 @@ import {
   type TokenRegistry,
   tokenRegistry,
 } from '@leastwise/tokens/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { RegistryOracle } from './registry-oracle.ts'
 import { applyAll, DAY, hash, id, key, MINUTE, mint, NOW, nodeId, redeem } from './registry-support.ts'
@@ -66,10 +66,10 @@ const deepFreeze = <T>(value: T): T => {
   return value
 }
 
-it('the registry agrees with the oracle after each command, in its query results and its error codes', () => {
+it('the registry agrees with the oracle after each command, in its query results and its error codes', async () => {
   const seen = new Map<string, number>()
   const note = (what: string): unknown => seen.set(what, (seen.get(what) ?? 0) + 1)
-  fc.assert(
+  await fc.assert(
     fc.property(history, (commands) => {
       const oracle = new RegistryOracle()
       let state = tokenRegistry.initial
@@ -112,8 +112,8 @@ it('the registry agrees with the oracle after each command, in its query results
   ])
 })
 
-it('replaying the journal, also as JSON, and continuing from a snapshot give the same state', () => {
-  fc.assert(
+it('replaying the journal, also as JSON, and continuing from a snapshot give the same state', async () => {
+  await fc.assert(
     fc.property(history, fc.nat(), (commands, cut) => {
       const journal: TokenEvent[] = []
       const states: TokenRegistry[] = [tokenRegistry.initial]
@@ -137,8 +137,8 @@ it('replaying the journal, also as JSON, and continuing from a snapshot give the
   )
 })
 
-it('a revoked token stays revoked if the clock runs backwards', () => {
-  fc.assert(
+it('a revoked token stays revoked if the clock runs backwards', async () => {
+  await fc.assert(
     fc.property(history, fc.nat(3 * DAY), (commands, back) => {
       let state = tokenRegistry.initial
       for (const one of commands) {

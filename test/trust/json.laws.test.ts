@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { canonicalJson } from '../../packages/trust/src/json/canonical-json.ts'
 import type { Json } from '../../packages/trust/src/json/json.ts'
@@ -22,8 +22,8 @@ const value = fc.letrec<{ value: unknown }>((tie) => ({
 })).value
 
 describe('strict JSON', () => {
-  it('is read as any reader does, spaces and escapes included', () => {
-    fc.assert(
+  it('is read as any reader does, spaces and escapes included', async () => {
+    await fc.assert(
       fc.property(value, fc.constantFrom(0, 1, '\t'), (signed, indent) => {
         const read = readObject(bytes(JSON.stringify({ signed }, null, indent)))
         expect(plainOf(read.members.get('signed')!)).toEqual(signed)
@@ -31,8 +31,8 @@ describe('strict JSON', () => {
     )
   })
 
-  it('has one canonical form, however it was written', () => {
-    fc.assert(
+  it('has one canonical form, however it was written', async () => {
+    await fc.assert(
       fc.property(value, (signed) => {
         const compact = readObject(bytes(JSON.stringify({ signed })))
         const wide = readObject(bytes(JSON.stringify({ before: [], signed }, null, 2)))
@@ -43,8 +43,8 @@ describe('strict JSON', () => {
     )
   })
 
-  it('refuses whatever else with a code', () => {
-    fc.assert(
+  it('refuses whatever else with a code', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (garbage) => {
         expect(() => readObject(garbage)).toThrowCode('METADATA_MALFORMED')
       }),

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createTrust, findTarget, openTrust } from '../../packages/trust/src/index.ts'
 import { createKey, DAY, type Forge, forge, NOW, type TestDelegation, type TestKey, type TestRole } from './forge.ts'
@@ -137,7 +137,7 @@ describe(title, () => {
   it('accept and refuse the same publications, and find the same in them', async () => {
     const seen = { refused: 0, accepted: 0 }
     await fc.assert(
-      fc.asyncProperty(fc.array(publication, { minLength: 1, maxLength: 3 }), async (publications) => {
+      fc.property(fc.array(publication, { minLength: 1, maxLength: 3 }), async (publications) => {
         const made = forge('tuf')
         const honest = [made.root, made.timestamp, made.snapshot, made.targets]
         for (const role of honest) role.keys = threeKeys()

@@ -49,7 +49,7 @@ describe('an application that removes its own listeners from a socket', { timeou
     const [manager, { enrol, dialed }] = await Promise.all([startManager(), startMachine()])
     const { agent, client, socket } = await enrol(manager)
     expect((await manager.nodeOf(client))?.nodeId).toBe(agent.id)
-    for (const end of [client, socket]) end[method]()
+    for (const end of [client, socket]) (end as Record<typeof method, () => unknown>)[method]()
     guard(socket)
     await manager.secrets.import('db=heron', { grant: { nodeId: agent.id } })
     expect(String(await agent.secrets.get('db'))).toBe('heron')

@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatNodes } from '../../packages/cli/src/output/node-table.ts'
 import { createOutputStyle } from '../../packages/cli/src/output/style.ts'
@@ -37,7 +37,7 @@ describe('node ls', () => {
     expect(row).toEqual([node.id, 'worker', 'disconnected', 'db', 'web-xxxxxxxx...xxxxxxxxx-17', '2026-03-02 12:00'])
   })
 
-  it('the table is at most 100 characters wide and starts with id, role and state, even with long names', () => {
+  it('the table is at most 100 characters wide and starts with id, role and state, even with long names', async () => {
     const nodes = fc.record({
       role: fc.constantFrom('manager', 'worker'),
       state: fc.constantFrom(...NODE_STATES),
@@ -48,7 +48,7 @@ describe('node ls', () => {
       ),
       heardAt: fc.constantFrom(null, NOON),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(nodes, { minLength: 1, maxLength: 4 }), (some) => {
         const text = formatNodes(escapeAnswerStrings(some.map((one) => ({ ...node, ...one }))), forPeople)
         for (const line of text.split('\n')) expect(line).toMatch(/^[ -~]{1,100}$/)

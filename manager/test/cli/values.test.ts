@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { codePoint } from '../../../test/support/code-point.ts'
 import { machineHas, requires } from '../../../test/support/probes.ts'
@@ -28,15 +28,15 @@ describe('durations', () => {
     },
   )
 
-  it('parses a positive integer followed by s, m, h or d to the exact milliseconds, and refuses any other text', () => {
+  it('parses a positive integer followed by s, m, h or d to the exact milliseconds, and refuses any other text', async () => {
     const units = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
     const unit = fc.constantFrom(...(Object.keys(units) as (keyof typeof units)[]))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 9_999_999 }), unit, (count, name) => {
         expect(parseDuration(`${count}${name}`)).toBe(count * units[name])
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string(), (words) => {
         if (!/^[1-9]\d{0,6}[smhd]$/.test(words)) expect(() => parseDuration(words)).toThrowCode('USAGE')
       }),
@@ -102,8 +102,8 @@ describe('addresses', () => {
     expect(() => parseAddress(words)).toThrowCode('ADDRESS_INVALID')
   })
 
-  it('every string is either parsed or refused with ADDRESS_INVALID, and the error never quotes the string', () => {
-    fc.assert(
+  it('every string is either parsed or refused with ADDRESS_INVALID, and the error never quotes the string', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: codePoint, minLength: 6 }), (words) => {
         try {
           const address = parseAddress(words)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { checkAuditTrail } from './commands/audit.ts'
 import { type Command, command } from './commands/command.ts'
 import { checkAlways, settle } from './laws.ts'
@@ -22,7 +22,7 @@ export async function checkSequences(
 ): Promise<void> {
   const steps = all.map((arbitrary) => arbitrary.map(withLaws))
   await fc.assert(
-    fc.asyncProperty(fc.commands(steps, { maxCommands: 60, size: 'max' }), async (commands) => {
+    fc.property(fc.commands(steps, { maxCommands: 60, size: 'max' }), async (commands) => {
       await using system = new System(createBed?.())
       const model = emptyModel()
       await settle(model, system)
@@ -33,7 +33,6 @@ export async function checkSequences(
       seed: SEED,
       numRuns,
       endOnFailure: process.env['MODEL_SHRINK'] === undefined,
-      includeErrorInReport: true,
     },
   )
 }

@@ -1,6 +1,6 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=50 npx vitest run manager/test/model/dialed-agents
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { startMachine, startManager } from '../agent/support/dialed-machine.ts'
@@ -75,14 +75,14 @@ it(
   async () => {
     const step = fc.constantFrom('enrol', 'evict', 'changeLabels', 'reconnect', 'restartServer', 'restartAgent')
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 12 }), async (names) => {
+      fc.property(fc.array(step, { minLength: 8, maxLength: 12 }), async (names) => {
         await using system = await startSystem()
         for (const name of names) {
           await system.steps[name]()
           await system.check()
         }
       }),
-      { seed: SEED, numRuns: RUNS, endOnFailure: true, includeErrorInReport: true },
+      { seed: SEED, numRuns: RUNS, endOnFailure: true },
     )
   },
   RUNS * 180_000,

@@ -1,6 +1,6 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=100 npx vitest run manager/test/model/own-connection
 import { setTimeout as pause } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, it } from 'vitest'
 import { checkSequences } from './check-sequences.ts'
 import { clusterCommands } from './commands/cluster.ts'

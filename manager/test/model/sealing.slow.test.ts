@@ -1,5 +1,5 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=1000 npx vitest run manager/test/model/sealing
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, it } from 'vitest'
 import { sealingCommands } from './sealing/commands.ts'
 import { checkNothingLeaks, emptySealingModel, settle } from './sealing/model.ts'
@@ -13,7 +13,7 @@ describe('sealed secrets under two operators, key rotations, restarts, restores 
     'refuses each stale directory, brings the newest signed value to the node, and shows no value',
     async () => {
       await fc.assert(
-        fc.asyncProperty(fc.commands([...sealingCommands], { maxCommands: 30, size: 'max' }), async (commands) => {
+        fc.property(fc.commands([...sealingCommands], { maxCommands: 30, size: 'max' }), async (commands) => {
           await using system = await SealingSystem.open()
           const model = emptySealingModel()
           await (await system.publisherOf('first')).renew()
@@ -26,7 +26,6 @@ describe('sealed secrets under two operators, key rotations, restarts, restores 
           seed: SEED,
           numRuns: RUNS,
           endOnFailure: process.env['MODEL_SHRINK'] === undefined,
-          includeErrorInReport: true,
         },
       )
     },

@@ -1,5 +1,5 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=1000 npx vitest run manager/test/model/zone-operator
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { steps } from './zone-operator/steps.ts'
 import { ZoneWorld } from './zone-operator/world.ts'
@@ -14,7 +14,7 @@ describe("a zone's operator under random calls, restarts and restores", () => {
       const outcomes = new Set<string | null>()
       let deliveries = 0
       await fc.assert(
-        fc.asyncProperty(fc.array(steps, { minLength: 80, maxLength: 80 }), async (sequence) => {
+        fc.property(fc.array(steps, { minLength: 80, maxLength: 80 }), async (sequence) => {
           await using world = new ZoneWorld()
           await world.open()
           for (const step of sequence) {
@@ -24,7 +24,7 @@ describe("a zone's operator under random calls, restarts and restores", () => {
           }
           deliveries += world.delivered.length
         }),
-        { seed: SEED, numRuns: RUNS, endOnFailure: true, includeErrorInReport: true },
+        { seed: SEED, numRuns: RUNS, endOnFailure: true },
       )
       expect([...outcomes]).toEqual(expect.arrayContaining([null, 'NOT_ALLOWED']))
       expect([...outcomes].filter((code) => code !== null && !/^(?!INTERNAL)[A-Z_]+$/.test(code))).toEqual([])

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { hashContent } from '../../packages/peer/src/proofs/proof-format.ts'
 import {
@@ -84,14 +84,14 @@ describe('the URL of a proof', () => {
     expect([matches(signed, signed), matches(signed, received)]).toEqual([true, false])
   })
 
-  it('two queries that match give each name the same values', () => {
+  it('two queries that match give each name the same values', async () => {
     const query = fc.array(fc.constantFrom(...'a 2 6 & = + % %26 %32 %36 %3D %2B %20 %25'.split(' ')), { maxLength: 5 })
     const valuesIn = (text: string): string => {
       const parameters = new URLSearchParams(text)
       parameters.sort()
       return parameters.toString()
     }
-    fc.assert(
+    await fc.assert(
       fc.property(query, (parts) => {
         const text = parts.join('')
         expect(valuesIn(toCanonicalQuery(text))).toBe(valuesIn(text))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { errorCodeOf } from '../../packages/contract/src/errors.ts'
 import { createFreshnessGuard } from '../../packages/peer/src/proofs/proof-freshness.ts'
@@ -7,9 +7,9 @@ import { createReplayGuard } from '../../packages/peer/src/proofs/replay-guard.t
 const SMALL = { share: 4, leastShare: 2, total: 12 }
 
 describe('the replay cache for DPoP request proofs', () => {
-  it('never accepts a proof twice, even after entries are dropped or the clock jumps', () => {
+  it('never accepts a proof twice, even after entries are dropped or the clock jumps', async () => {
     const step = fc.record({ node: fc.nat(3), proof: fc.nat(25), moveMs: fc.integer({ min: -40_000, max: 70_000 }) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {
         const guard = createReplayGuard(SMALL)
         const times = new Map<string, number>()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readAll } from '../../../test/raftlog/support/log-support.ts'
 import { createSharedLog, openSharedLog } from '../../packages/raftlog-etcd/src/open-shared-log.ts'
@@ -18,7 +18,7 @@ describe('several managers over an etcd that loses requests and answers', () => 
     const pauses = fc.array(fc.nat(3), { minLength: 1, maxLength: 40 })
     let lostAnswers = 0
     await fc.assert(
-      fc.asyncProperty(fates, pauses, async (chosen, turns) => {
+      fc.property(fates, pauses, async (chosen, turns) => {
         const cluster = testCluster()
         let at = 0
         const fate = (): Fate => {

@@ -1,7 +1,7 @@
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import type { RandomSource } from '@leastwise/raftlog/parts'
 import { createMemberKey } from '@leastwise/raftlog-etcd'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { dekId } from '../../../packages/raftlog/src/format/data-key.ts'
 import { FRAME_TYPE } from '../../../packages/raftlog/src/format/frame.ts'
@@ -70,8 +70,8 @@ describe('a sealed value', () => {
     expect(boxes[0]!.subarray(32, 56)).not.toEqual(boxes[1]!.subarray(32, 56))
   })
 
-  it('opens to what was sealed, in its place', () => {
-    fc.assert(
+  it('opens to what was sealed, in its place', async () => {
+    await fc.assert(
       fc.property(bytes(300), u63, u63, u63, tag, (body, sequence, index, term, previous) => {
         const { value, tag: made } = sealValue(
           context,
@@ -120,8 +120,8 @@ describe('a sealed value', () => {
     expect(body(one)).not.toEqual(body(other))
   })
 
-  it('is decoded without an exception, whatever it is', () => {
-    fc.assert(
+  it('is decoded without an exception, whatever it is', async () => {
+    await fc.assert(
       fc.property(bytes(400), (garbage) => {
         expect(decodeValue(garbage, suite)).toBeNull()
       }),
@@ -141,8 +141,8 @@ describe('a head', () => {
         : false,
     )
 
-  it('is read as it was written, and has one form', () => {
-    fc.assert(
+  it('is read as it was written, and has one form', async () => {
+    await fc.assert(
       fc.property(record, (head) => {
         const encoded = encodeHead(head)
         expect(decodeHead(encoded)).toEqual(head)
@@ -152,8 +152,8 @@ describe('a head', () => {
     )
   })
 
-  it('is null or encodes to the same bytes, whatever it is', () => {
-    fc.assert(
+  it('is null or encodes to the same bytes, whatever it is', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(89, 149), fc.uint8Array({ minLength: 149, maxLength: 149 }), (length, drawn) => {
         const garbage = new Uint8Array(drawn.subarray(0, length))
         const head = decodeHead(garbage)
@@ -164,8 +164,8 @@ describe('a head', () => {
 })
 
 describe('the body of a frame', () => {
-  it('is read as it was written, and only with its own count', () => {
-    fc.assert(
+  it('is read as it was written, and only with its own count', async () => {
+    await fc.assert(
       fc.property(fc.array(bytes(20), { minLength: 1, maxLength: 6 }), (entries) => {
         const body = encodeEntries(entries)
         const read = decodeEntries(body, { index: 4n, term: 2n, count: entries.length })!
@@ -219,7 +219,7 @@ describe('a roster', () => {
     expect(() => openRoster({ ...context, logId: 'other' }, encoded, me)).toThrowCode('ROSTER_NOT_AUTHENTIC')
   })
 
-  it('refuses with a code when any byte is changed, or it is cut anywhere', () => {
+  it('refuses with a code when any byte is changed, or it is cut anywhere', async () => {
     const codes = /^(?:ROSTER_NOT_AUTHENTIC|MEMBER_UNKNOWN|MEMBER_KEY_WRONG|RECORD_UNSUPPORTED_VERSION)$/
     const codeOf = (changed: Uint8Array): string => {
       try {
@@ -235,7 +235,7 @@ describe('a roster', () => {
       expect(codeOf(changed), `byte ${at}`).toMatch(codes)
       expect(codeOf(encoded.slice(0, at)), `cut at ${at}`).toMatch(codes)
     }
-    fc.assert(
+    await fc.assert(
       fc.property(bytes(300), (garbage) => {
         expect(codeOf(garbage)).toMatch(codes)
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Call, violations } from './history.ts'
 
@@ -76,7 +76,7 @@ describe('the checker of histories', () => {
     expect(violations([...two, read(['b'], 3, 4)], final)).not.toEqual([])
   })
 
-  it('agrees with a search through all orders', () => {
+  it('agrees with a search through all orders', async () => {
     const moment = fc.integer({ min: 0, max: 8 })
     const span = fc
       .tuple(moment, moment)
@@ -85,7 +85,7 @@ describe('the checker of histories', () => {
       fc.array(span, { minLength: 1, maxLength: 3 }),
       fc.array(fc.tuple(span, fc.nat(3)), { maxLength: 2 }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(calls, ([appends, reads]) => {
         const final = appends.map((_, at) => `v${at}`)
         const history: Call[] = [

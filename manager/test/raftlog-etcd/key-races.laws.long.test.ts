@@ -1,6 +1,6 @@
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { createMemberKey, type SharedLog } from '@leastwise/raftlog-etcd'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { text, utf8 } from '../../../test/raftlog/support/log-support.ts'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
@@ -167,7 +167,7 @@ describe('managers that append, remove members, change the data key and save sna
   it('get what they ask for, or a refusal that says what is the matter', async () => {
     let rotations = 0
     await fc.assert(
-      fc.asyncProperty(works, turns, async (work, pauses) => {
+      fc.property(works, turns, async (work, pauses) => {
         const played = await play(work, pauses, ['fine'])
         for (const { what, code } of played.outcomes) {
           expect(EXPECTED[what], what).toContain(code)
@@ -186,7 +186,7 @@ describe('managers that append, remove members, change the data key and save sna
       { minLength: 1, maxLength: 40 },
     )
     await fc.assert(
-      fc.asyncProperty(works, turns, fates, async (work, pauses, chosen) => {
+      fc.property(works, turns, fates, async (work, pauses, chosen) => {
         const played = await play(work, pauses, chosen.includes('fine') ? chosen : [...chosen, 'fine'])
         for (const { what, code } of played.outcomes) expect([...EXPECTED[what], ...SILENCE], what).toContain(code)
         expectSound(played)

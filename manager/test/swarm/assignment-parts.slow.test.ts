@@ -1,6 +1,6 @@
 import { toBinary } from '@bufbuild/protobuf'
 import type { AssignmentChange, AssignmentSet } from '@leastwise/swarm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { AssignmentsMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import {
@@ -49,8 +49,8 @@ describe('large assignment sets', () => {
   )
   const changes = fc.array(item, { maxLength: 12 }).map((items) => items.map((make, at) => make(`i${at}`)))
 
-  it('a large set is split into consecutively numbered messages of about 1 MiB', () => {
-    fc.assert(
+  it('a large set is split into consecutively numbered messages of about 1 MiB', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom('complete' as const, 'incremental' as const), changes, (kind, all) => {
         const set = setOf(kind, all)
         const parts = [...splitAssignmentSet(set, true)]

@@ -1,6 +1,6 @@
 import { systemRandom } from '@leastwise/identity/node'
 import { createSessionRegistry } from '@leastwise/swarm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createRegistrationRateLimit } from '../../packages/swarm/src/client/registration-pace.ts'
 import { MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '../../packages/swarm/src/manager/sessions.ts'
@@ -8,13 +8,13 @@ import { MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '../../packages/swarm/
 const START = Date.UTC(2026, 10, 22)
 
 describe("the node's own rate limit for registrations", () => {
-  it("a node never exceeds the manager's rate limit, however often the node tries to register", () => {
+  it("a node never exceeds the manager's rate limit, however often the node tries to register", async () => {
     const wishes = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 2 * REGISTRATION_WINDOW_MS })), {
       maxLength: 60,
     })
     // Its answer takes a while, so that the node's window begins after the manager's.
     const latency = fc.integer({ min: 0, max: 500 })
-    fc.assert(
+    await fc.assert(
       fc.property(wishes, latency, (pauses, latencyMs) => {
         const manager = createSessionRegistry({ random: systemRandom })
         const pace = createRegistrationRateLimit()

@@ -1,7 +1,7 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf'
 import { clientContextOptions, systemRandom } from '@leastwise/identity/node/parts'
 import { createSessionRegistry, SwarmError } from '@leastwise/swarm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { manualClock } from '../../../test/support/manual-clock.ts'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
@@ -54,8 +54,8 @@ describe('the session registry', () => {
     expect(() => sessions.beat('c', sessionId, 1)).toThrowCode('SESSION_UNKNOWN')
   })
 
-  it('requests heartbeats every 4.5 to 5.5 s, and expires a session after three heartbeat periods', () => {
-    fc.assert(
+  it('requests heartbeats every 4.5 to 5.5 s, and expires a session after three heartbeat periods', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.nat(1e9), (seed, now) => {
         const sessions = createSessionRegistry({ random: seededRandom(seed) })
         const session = sessions.register('a', now)

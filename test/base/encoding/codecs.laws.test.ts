@@ -17,15 +17,15 @@ import {
   u32,
   u64,
 } from '@leastwise/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 const toHex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 const oneOf = (letters: string) => fc.nat(letters.length - 1).map((at) => letters.charAt(at))
 
 describe('number formats', () => {
-  it('base 36 agrees with BigInt and is undone by its decoder', () => {
-    fc.assert(
+  it('base 36 agrees with BigInt and is undone by its decoder', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 32 }), (data) => {
         const text = encodeBase36(data, 50)
         expect(text).toBe(
@@ -44,8 +44,8 @@ describe('number formats', () => {
     expect(decodeBase36('74', 1)).toBeNull()
   })
 
-  it('base 36 gives back its bytes, and refuses what is too large', () => {
-    fc.assert(
+  it('base 36 gives back its bytes, and refuses what is too large', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 8, maxLength: 8 }), (bytes) => {
         expect(decodeBase36(encodeBase36(bytes, 13), 8)).toEqual(new Uint8Array(bytes))
       }),
@@ -54,8 +54,8 @@ describe('number formats', () => {
     expect(decodeBase36('3w5e11264sgsg', 8)).toBeNull()
   })
 
-  it('unpadded base 64 agrees with Buffer, which is laxer, and is undone by its decoder', () => {
-    fc.assert(
+  it('unpadded base 64 agrees with Buffer, which is laxer, and is undone by its decoder', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 70 }), (data) => {
         const text = encodeUnpaddedBase64(data)
         expect(text).toBe(Buffer.from(data).toString('base64').replace(/=+$/, ''))
@@ -63,7 +63,7 @@ describe('number formats', () => {
       }),
     )
     const letters = fc.string({ unit: oneOf('AQgw/+89z= é'), maxLength: 12 })
-    fc.assert(
+    await fc.assert(
       fc.property(letters, (text) => {
         const data = decodeUnpaddedBase64(text)
         return data === null || encodeUnpaddedBase64(data) === text
@@ -78,8 +78,8 @@ it('base64 and hex take a subclass of bytes from another realm, as a Buffer is u
 })
 
 describe('base64', () => {
-  it('is what the platform writes, and reads back', () => {
-    fc.assert(
+  it('is what the platform writes, and reads back', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (data) => {
         const text = encodeBase64(data)
         expect(text).toBe(Buffer.from(data).toString('base64'))
@@ -109,11 +109,11 @@ describe('base64', () => {
     expect(decodeBase64('')).toEqual(new Uint8Array(0))
   })
 
-  it('has one text for each content', () => {
+  it('has one text for each content', async () => {
     const ascii = fc
       .array(fc.constantFrom('A', 'B', 'Q', 'g', 'w', '+', '/', '=', '-', ' ', '\n', 'é'), { maxLength: 12 })
       .map((letters) => letters.join(''))
-    fc.assert(
+    await fc.assert(
       fc.property(ascii, (text) => {
         const data = decodeBase64(text)
         if (data !== null) expect(encodeBase64(data)).toBe(text)
@@ -125,9 +125,9 @@ describe('base64', () => {
 })
 
 describe('bytes', () => {
-  it('hex, comparison and concatenation agree with Buffer', () => {
+  it('hex, comparison and concatenation agree with Buffer', async () => {
     const some = fc.uint8Array({ maxLength: 9, min: 0xfe })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array(), some, some, (data, a, b) => {
         expect(formatHex(data)).toBe(toHex(data))
         expect([equalBytes(a, b), equalBytes(data, data.slice())]).toEqual([Buffer.from(a).equals(b), true])

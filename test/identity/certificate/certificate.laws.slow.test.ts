@@ -3,7 +3,7 @@ import * as strict from '@leastwise/identity/internal'
 import { systemVerifier } from '@leastwise/identity/node'
 import { type Certificate, parseCertificate, type Role } from '@leastwise/identity/parts'
 import { toX509Certificate } from '@leastwise/identity/x509'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster } from '../../support/test-authority.ts'
 import { CFSSL, codeOf, derOf, ENGINES, OPENSSL } from '../support/forge.ts'
@@ -65,7 +65,7 @@ describe('every certificate', () => {
     })
     const role = fc.constantFrom<Role>('worker', 'manager')
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         id,
         role,
         fc.integer({ min: 1, max: 10 * 365 * 86_400_000 }),
@@ -114,14 +114,14 @@ describe('every certificate', () => {
     }
   })
 
-  it('with random changes gives a coded error, or parses as in node:crypto', () => {
+  it('with random changes gives a coded error, or parses as in node:crypto', async () => {
     const mutated = fc
       .tuple(fc.constantFrom(...PEMS.map((pem) => derOf(pem))), fc.nat(), fc.uint8Array({ maxLength: 6 }), fc.nat(3))
       .map(([der, at, patch, drop]) => {
         const start = at % der.length
         return Uint8Array.of(...der.subarray(0, start), ...patch, ...der.subarray(start + drop))
       })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 600 })), (bytes) => {
         const code = codeOf(() => {
           const certificate = parseCertificate(bytes)

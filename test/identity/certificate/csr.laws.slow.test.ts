@@ -2,7 +2,7 @@ import { type Csr, createCsr, parseCsr } from '@leastwise/identity'
 import * as strict from '@leastwise/identity/internal'
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import { toPkcs10 } from '@leastwise/identity/x509'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { codePoint } from '../../support/code-point.ts'
 import { codeOf, derOf, OPENSSL } from '../support/forge.ts'
@@ -64,7 +64,7 @@ describe('every certificate request', () => {
     }
   })
 
-  it('with random changes gives a coded error, or parses and keeps the same bytes', () => {
+  it('with random changes gives a coded error, or parses and keeps the same bytes', async () => {
     const mutated = fc
       .tuple(
         fc.constantFrom(...OPENSSL.requests.accepted.map(({ pem }) => derOf(pem))),
@@ -76,7 +76,7 @@ describe('every certificate request', () => {
         const start = at % der.length
         return Uint8Array.of(...der.subarray(0, start), ...patch, ...der.subarray(start + drop))
       })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 400 })), (bytes) => {
         const code = codeOf(() => {
           const csr = parseCsr(bytes)
@@ -93,8 +93,8 @@ describe('every certificate request', () => {
     )
   })
 
-  it('that is random text is refused with a coded error', () => {
-    fc.assert(
+  it('that is random text is refused with a coded error', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: codePoint, maxLength: 200 }), (text) => CODES.has(codeOf(() => parseCsr(text)))),
       { numRuns: 500 },
     )

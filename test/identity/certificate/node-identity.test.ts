@@ -1,5 +1,5 @@
 import { parseCertificate, parseClusterId, parseNodeId } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readName } from '../../../packages/identity/src/certificate/name.ts'
 import { encodeNodeSubject, parseNodeSubject } from '../../../packages/identity/src/certificate/node-identity.ts'
@@ -13,8 +13,8 @@ const id = fc.string({
 })
 
 describe('node ids and cluster ids', () => {
-  it('are 25 characters of 0-9 and a-z, and a cluster id may have the prefix FIPS', () => {
-    fc.assert(
+  it('are 25 characters of 0-9 and a-z, and a cluster id may have the prefix FIPS', async () => {
+    await fc.assert(
       fc.property(id, (text) => {
         expect(parseNodeId(text)).toBe(text)
         expect(parseClusterId(text)).toBe(text)
@@ -24,7 +24,7 @@ describe('node ids and cluster ids', () => {
     )
   })
 
-  it('are refused in any other form', () => {
+  it('are refused in any other form', async () => {
     const good = 'a'.repeat(25)
     for (const bad of [
       '',
@@ -39,7 +39,9 @@ describe('node ids and cluster ids', () => {
       expect(() => parseNodeId(bad)).toThrowCode('NODE_ID_MALFORMED')
       expect(() => parseClusterId(bad)).toThrowCode('CLUSTER_ID_MALFORMED')
     }
-    fc.assert(fc.property(fc.string(), (text) => ['ok', 'NODE_ID_MALFORMED'].includes(codeOf(() => parseNodeId(text)))))
+    await fc.assert(
+      fc.property(fc.string(), (text) => ['ok', 'NODE_ID_MALFORMED'].includes(codeOf(() => parseNodeId(text)))),
+    )
   })
 })
 
@@ -53,8 +55,8 @@ describe('the subject of a node', () => {
     }
   })
 
-  it('is unchanged after encoding and parsing', () => {
-    fc.assert(
+  it('is unchanged after encoding and parsing', async () => {
+    await fc.assert(
       fc.property(
         id,
         id,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   enterExtension,
@@ -133,8 +133,8 @@ describe('an attribute of a name', () => {
     expect(taken).toBeGreaterThan(1000)
   })
 
-  it('is read alike by the fast path and the general parser from random mixes of its parts', () => {
-    fc.assert(
+  it('is read alike by the fast path and the general parser from random mixes of its parts', async () => {
+    await fc.assert(
       fc.property(jumble, (bytes) => {
         agreeOnAttribute(bytes)
       }),
@@ -161,8 +161,8 @@ describe('a name', () => {
     fc.record({ type, tag: fc.constant(UTF8_STRING), value: fc.string({ unit: codePoint, maxLength: 40 }) }),
   )
 
-  it('is parsed exactly, for any attribute types and values', () => {
-    fc.assert(
+  it('is parsed exactly, for any attribute types and values', async () => {
+    await fc.assert(
       fc.property(fc.array(one, { maxLength: 5 }), fc.nat(3), (attributes, before) => {
         const der = encodeSequence(...attributes.map((each) => attribute(each.type, each.tag, each.value)))
         const bytes = Uint8Array.of(...new Array<number>(before).fill(0x30), ...der, 0x30)
@@ -222,8 +222,8 @@ describe('an extension', () => {
     expect(taken).toBeGreaterThan(1000)
   })
 
-  it('is read alike by the fast path and the general parser from random mixes of its parts', () => {
-    fc.assert(
+  it('is read alike by the fast path and the general parser from random mixes of its parts', async () => {
+    await fc.assert(
       fc.property(jumble, (bytes) => {
         agreeOnExtension(bytes)
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   type DerReader,
@@ -114,13 +114,13 @@ describe('DER values', () => {
     expect(readSmallInteger(reader(2, 1, 0x7f))).toBe(127)
   })
 
-  it('object identifiers read back', () => {
+  it('object identifiers read back', async () => {
     const arcs = fc.tuple(
       fc.integer({ min: 0, max: 2 }),
       fc.integer({ min: 0, max: 39 }),
       fc.array(fc.integer({ min: 0, max: 2 ** 31 }), { maxLength: 8 }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(arcs, ([root, branch, rest]) => {
         const dotted = [root, branch, ...rest].join('.')
         expect(readOid(openDer(encodeOid(dotted), refusal))).toBe(dotted)
@@ -130,8 +130,8 @@ describe('DER values', () => {
     refuses(() => readOid(reader(6, 9, 0x2a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f)))
   })
 
-  it('times read back to the second from 1950 to 9999', () => {
-    fc.assert(
+  it('times read back to the second from 1950 to 9999', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: Date.UTC(1950, 0, 1) / 1000, max: Date.UTC(9999, 11, 31, 23, 59, 59) / 1000 }),
         (second) => {
@@ -147,9 +147,9 @@ describe('DER values', () => {
 })
 
 describe('PEM', () => {
-  it('reads back one or more blocks, and accepts only the canonical form', () => {
+  it('reads back one or more blocks, and accepts only the canonical form', async () => {
     const block = fc.uint8Array({ minLength: 1, maxLength: 200 })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(block, { minLength: 1, maxLength: 4 }),
         fc.nat(),

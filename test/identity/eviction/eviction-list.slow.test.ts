@@ -9,7 +9,7 @@ import {
   noEvictions,
   signEvictionList,
 } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { isNodeEvicted, withEvictions } from '../../../packages/identity/src/eviction/eviction-set.ts'
 import { withEvictionList } from '../../../packages/identity/src/eviction/eviction-view.ts'
@@ -174,7 +174,7 @@ describe('a signed eviction list', () => {
 
   it('is refused if it consists of random bytes, or exceeds the size limit', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), async (noise) => {
+      fc.property(fc.uint8Array({ maxLength: 200 }), async (noise) => {
         const headed = Uint8Array.of(0x4c, 0x57, 0x45, 0x56, 1, ...noise)
         for (const bytes of [noise, headed]) await expect(verify(bytes)).rejects.toThrowCode('EVICTION_LIST_MALFORMED')
       }),
@@ -204,7 +204,7 @@ describe('a signed eviction list', () => {
       }),
     )
     await fc.assert(
-      fc.asyncProperty(fc.uniqueArray(eviction, { selector: (each) => JSON.stringify(each) }), async (evictions) => {
+      fc.property(fc.uniqueArray(eviction, { selector: (each) => JSON.stringify(each) }), async (evictions) => {
         const back = (await verify(await signEvictionList(listOf(1, evictions), byRoot()))).evictions
         expect(new Set(back.map((each) => JSON.stringify(Object.entries(each).toSorted())))).toEqual(
           new Set(evictions.map((each) => JSON.stringify(Object.entries(each).toSorted()))),

@@ -10,7 +10,7 @@ import {
   notEvicted,
   type RandomSource,
 } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { evictionBookEvents, evictionsSince } from '../../../packages/identity/src/eviction/eviction-book.ts'
 import { isNodeEvicted } from '../../../packages/identity/src/eviction/eviction-set.ts'
@@ -568,9 +568,9 @@ describe('the eviction view that a node holds', () => {
   })
 })
 
-it('law: adding evictionsSince(before, after) to the book before gives the book after', () => {
+it('law: adding evictionsSince(before, after) to the book before gives the book after', async () => {
   const numbers = fc.array(fc.tuple(fc.nat(30), fc.integer({ min: 1, max: 4 })), { maxLength: 20 })
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, numbers, fc.boolean(), (first, second, snapshot) => {
       const of = ([number, quarter]: readonly [number, number]): Eviction => ({
         ...ofNode(testNodeId(number), START),

@@ -6,7 +6,7 @@ import {
   evictionsIn,
   noEvictions,
 } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { evictionBookEvents } from '../../../packages/identity/src/eviction/eviction-book.ts'
 import { evictionHitting } from '../../../packages/identity/src/eviction/eviction-set.ts'
@@ -36,8 +36,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 const targetOf = (each: Eviction): string => (each.kind === 'node' ? each.nodeId : each.serial)
 const endOf = (until: number): number => Math.ceil(until / HOUR_MS) * HOUR_MS
 
-it('an eviction book matches a Map, also after a replay, from a snapshot, and in the view of a peer', () => {
-  fc.assert(
+it('an eviction book matches a Map, also after a replay, from a snapshot, and in the view of a peer', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const plain = new Map<string, Eviction>()
       // A peer keeps each eviction until it expires. So the latest expiry ever added for a target applies.

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { type HttpAnswer, IdentityError, parseCfsslUrl } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decodeCfsslAnswer } from '../../../packages/identity/src/external/cfssl-answer.ts'
 import { answerOf } from '../support/external-support.ts'
@@ -21,16 +21,16 @@ function outcome(answer: HttpAnswer): string {
 }
 
 describe('decodeCfsslAnswer', () => {
-  it('gives a coded error for random bytes with any status', () => {
-    fc.assert(
+  it('gives a coded error for random bytes with any status', async () => {
+    await fc.assert(
       fc.property(fc.nat(999), fc.uint8Array({ maxLength: 200 }), (status, body) => {
         expect(outcome({ status, body })).toMatch(/^EXTERNAL_CA_/)
       }),
     )
   })
 
-  it('gives a coded error for random JSON', () => {
-    fc.assert(
+  it('gives a coded error for random JSON', async () => {
+    await fc.assert(
       fc.property(fc.json(), (text) => {
         expect(outcome(answerOf(text))).toMatch(/^EXTERNAL_CA_/)
       }),
@@ -64,7 +64,7 @@ describe('decodeCfsslAnswer', () => {
 })
 
 describe('parseCfsslUrl', () => {
-  it('returns the text unchanged, or throws EXTERNAL_CA_URL_INVALID', () => {
+  it('returns the text unchanged, or throws EXTERNAL_CA_URL_INVALID', async () => {
     const pieces = fc.constantFrom(
       'https://',
       'http://',
@@ -82,7 +82,7 @@ describe('parseCfsslUrl', () => {
       '%',
       ' ',
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),

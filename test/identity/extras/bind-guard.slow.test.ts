@@ -1,5 +1,5 @@
 import { BlockList, createServer, isIP, isIPv6 } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import {
   type AddressClass,
@@ -101,14 +101,14 @@ describe('classifyAddress', () => {
     expect(classifyAddress(text)).toBe(kind)
   })
 
-  it('classifies exactly the strings that net.isIP accepts', () => {
+  it('classifies exactly the strings that net.isIP accepts', async () => {
     const group = fc.oneof(fc.constant(''), fc.constant('0'), fc.constant('ffff'), fc.stringMatching(/^[0-9a-f]{1,5}$/))
     const byte = fc.oneof(fc.nat(300).map(String), fc.constantFrom('00', '01', '', '-1'))
     const ipv4 = fc.array(byte, { minLength: 3, maxLength: 5 }).map((parts) => parts.join('.'))
     const ipv6 = fc
       .tuple(fc.array(group, { minLength: 1, maxLength: 9 }), fc.option(ipv4))
       .map(([groups, tail]) => [...groups, ...(tail === null ? [] : [tail])].join(':'))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(ipv4, ipv6, fc.ipV4(), fc.ipV6(), fc.string({ maxLength: 50 })), (text) => {
         fc.pre(!text.includes('%'))
         expect(classifyAddress(text) !== null).toBe(isIP(text) !== 0)
@@ -117,7 +117,7 @@ describe('classifyAddress', () => {
     )
   })
 
-  it('agrees with net.BlockList on which addresses are closed', () => {
+  it('agrees with net.BlockList on which addresses are closed', async () => {
     const closed = new BlockList()
     for (const [net, bits] of [
       ['127.0.0.0', 8],
@@ -142,7 +142,7 @@ describe('classifyAddress', () => {
     const high = fc
       .tuple(fc.integer({ min: 0xfa00, max: 0xffff }), fc.nat(0xffff))
       .map(([first, last]) => `${first.toString(16)}::${last.toString(16)}`)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(near, high, fc.ipV4(), fc.ipV6()), (text) => {
         const kind = classifyAddress(text)!
         expect(isClosedAddress(kind)).toBe(closed.check(text, isIPv6(text) ? 'ipv6' : 'ipv4'))

@@ -1,6 +1,6 @@
 import { createNodeKey } from '@leastwise/identity/node'
 import { parseCertificate } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readNameConstraints } from '../../../packages/identity/src/certificate/name-constraints.ts'
 import { explicit } from '../../../packages/identity/src/der/tags.ts'
@@ -31,14 +31,14 @@ const below = (labels: readonly string[], base: readonly string[]): boolean =>
     .every((each, at) => lower(labels).at(-1 - at) === each)
 
 describe('name constraints', () => {
-  it('are parsed or rejected without an error for any bytes, and the reader consumes all bytes', () => {
+  it('are parsed or rejected without an error for any bytes, and the reader consumes all bytes', async () => {
     const wellFormed = name.map((base) => encodeSequence(encoded(0, [base])))
     const changed = fc
       .tuple(wellFormed, fc.nat(), fc.nat({ max: 255 }))
       .map(([bytes, at, byte]) => Uint8Array.from(bytes, (old, index) => (index === at % bytes.length ? byte : old)))
     const cut = fc.tuple(wellFormed, fc.nat()).map(([bytes, at]) => Uint8Array.from(bytes.slice(0, at % bytes.length)))
     const noise = fc.uint8Array({ maxLength: 64 }).map((bytes) => Uint8Array.from(bytes))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(changed, cut, noise), (bytes) => {
         const { constraints, at, end } = read(bytes)
         expect({ at, end }).toEqual({ at: bytes.length, end: bytes.length })
@@ -47,9 +47,9 @@ describe('name constraints', () => {
     )
   })
 
-  it('permit exactly the DNS names that are in a permitted subtree and in no excluded subtree', () => {
+  it('permit exactly the DNS names that are in a permitted subtree and in no excluded subtree', async () => {
     const bases = fc.array(name, { maxLength: 3 })
-    fc.assert(
+    await fc.assert(
       fc.property(name, bases, bases, (labels, permitted, excluded) => {
         fc.pre(permitted.length + excluded.length > 0)
         const parts = [
@@ -69,7 +69,7 @@ describe('name constraints', () => {
   it('are listed as an unknown critical extension exactly if they cannot be parsed', async () => {
     const noise = fc.uint8Array({ maxLength: 40 })
     await fc.assert(
-      fc.asyncProperty(noise, fc.boolean(), async (raw, critical) => {
+      fc.property(noise, fc.boolean(), async (raw, critical) => {
         const extension = { type: '2.5.29.30', value: raw, ...(critical ? { critical: true as const } : {}) }
         const at = { notBefore: 0, notAfter: 1000 }
         const parts = { issuer: NAME, subject: NAME, publicKey: signer.publicKey, signer, ...at }

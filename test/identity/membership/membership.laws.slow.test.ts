@@ -1,5 +1,5 @@
 import { type Membership, type MembershipCommand, type MembershipEvent, membership } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   EVICTION_MARGIN_MS,
@@ -168,8 +168,8 @@ function agree(state: Membership, { nodes, evicted }: Oracle): void {
   expect(new Set(listEvictions(state).map((each) => each.nodeId as string))).toEqual(new Set(evicted.keys()))
 }
 
-it('the membership matches a simple model for any commands, also after a replay and from a snapshot', () => {
-  fc.assert(
+it('the membership matches a simple model for any commands, also after a replay and from a snapshot', async () => {
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
       const oracle: Oracle = { nodes: new Map(), evicted: new Map() }
       const log: MembershipEvent[] = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   changedKeys,
@@ -12,8 +12,8 @@ import {
 
 const step = fc.record({ key: fc.string({ maxLength: 2 }), value: fc.option(fc.nat(99), { nil: null }) })
 
-it('a sharded map behaves like a Map, is immutable, and has the same structure for the same entries', () => {
-  fc.assert(
+it('a sharded map behaves like a Map, is immutable, and has the same structure for the same entries', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const oracle = new Map<string, number>()
       let map: ShardedMap<number> = emptyShardedMap()
@@ -35,9 +35,9 @@ it('a sharded map behaves like a Map, is immutable, and has the same structure f
   )
 })
 
-it('law: changedKeys lists each differing key once, and does not read the rows that both maps share', () => {
+it('law: changedKeys lists each differing key once, and does not read the rows that both maps share', async () => {
   const steps = fc.array(step, { maxLength: 40 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, steps, fc.boolean(), (one, other, isNext) => {
       const play = (map: ShardedMap<number>, changes: typeof one): ShardedMap<number> =>
         changes.reduce(

@@ -1,17 +1,17 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createSortedSet } from '../../../packages/identity/src/extras/phased-rotation/sorted-set.ts'
 
 const numbers = (a: number, b: number): number => a - b
 
-it('law: a sorted set of any size holds, in order, the values that were added and not removed', () => {
+it('law: a sorted set of any size holds, in order, the values that were added and not removed', async () => {
   // A small range of keys causes many repeats. A large range fills several chunks.
   for (const [most, steps] of [
     [20, 200],
     [2000, 3000],
   ] as const) {
     const step = fc.tuple(fc.integer({ min: -most, max: most }), fc.boolean())
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: steps, size: 'max' }),
         fc.integer({ min: -most, max: most }),

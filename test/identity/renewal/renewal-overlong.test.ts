@@ -1,5 +1,5 @@
 import { type Membership, type MembershipCommand, membership, nextToShorten } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   DEFAULT_SHORTENING_WINDOW,
@@ -114,10 +114,10 @@ describe('a shorter lifetime', () => {
   })
 })
 
-it('law: after any history, nextToShorten selects the same nodes as a scan of all nodes', () => {
+it('law: after any history, nextToShorten selects the same nodes as a scan of all nodes', async () => {
   const step = fc.tuple(fc.constantFrom('join', 'join', 'ask', 'renew', 'evict'), fc.nat(7), fc.nat(60))
   let chosen = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), fc.integer({ min: 1, max: 4 }), (steps, window) => {
       let state = membership.initial
       const options = { lifetimeMs: 30 * DAY_MS, now: NOW, window, isReachable: (id: string) => id !== testNodeId(3) }

@@ -1,5 +1,5 @@
 import { renewalDelay } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { RENEWAL_BASE_MS, RENEWAL_CAP_MS, retryDelay } from '../../../packages/identity/src/renewal/renewal-schedule.ts'
 
@@ -7,8 +7,8 @@ const unit = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true })
 const instant = fc.integer({ min: 0, max: Date.UTC(2100, 0) })
 const life = fc.integer({ min: 1000, max: 20 * 365 * 86_400_000 })
 
-it('a renewal is due between 50 % and 80 % of the lifetime, or at once if that time has passed', () => {
-  fc.assert(
+it('a renewal is due between 50 % and 80 % of the lifetime, or at once if that time has passed', async () => {
+  await fc.assert(
     fc.property(
       instant,
       life,
@@ -35,8 +35,8 @@ it('renewalDelay spreads renewals evenly over the renewal window', () => {
   expect([0, 0.25, 0.5, 0.75].map(at)).toEqual([500, 575, 650, 725])
 })
 
-it('the retry delay stays between its minimum and its cap, and is limited by the remaining lifetime', () => {
-  fc.assert(
+it('the retry delay stays between its minimum and its cap, and is limited by the remaining lifetime', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 1_000_000 }),
       fc.integer({ min: -RENEWAL_CAP_MS * 100, max: RENEWAL_CAP_MS * 100 }),

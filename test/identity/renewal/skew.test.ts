@@ -1,5 +1,5 @@
 import { type ClockSkew, type RenewalState, renewals } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   certainSkewMs,
@@ -21,8 +21,8 @@ const certified = (now: number, lifetimeMs: number, backdateMs: number) => ({
 })
 
 describe('the measured skew', () => {
-  it('law: the true difference lies within the bounds, which are as wide as the round trip and the rounding', () => {
-    fc.assert(
+  it('law: the true difference lies within the bounds, which are as wide as the round trip and the rounding', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1e12, max: 2e12 }),
         fc.integer({ min: -1e9, max: 1e9 }),

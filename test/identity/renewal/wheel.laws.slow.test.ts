@@ -1,5 +1,5 @@
 import { createSchedule, type Schedule } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { MAX_SCHEDULED } from '../../../packages/identity/src/extras/renewal-batches/schedule.ts'
 
@@ -81,8 +81,8 @@ const commands = fc.commands(
 )
 
 describe('a schedule', () => {
-  it('law: agrees with a sorted list for any additions, moves, cancellations and clock jumps', () => {
-    fc.assert(
+  it('law: agrees with a sorted list for any additions, moves, cancellations and clock jumps', async () => {
+    await fc.assert(
       fc.property(fc.nat(40), commands, (capacity, orders) => {
         fc.modelRun(() => ({ model: sortedList(), real: createSchedule({ capacity }) }), orders)
       }),
@@ -90,8 +90,8 @@ describe('a schedule', () => {
     )
   })
 
-  it('law: returns each entry once and in order, for any batch size', () => {
-    fc.assert(
+  it('law: returns each entry once and in order, for any batch size', async () => {
+    await fc.assert(
       fc.property(fc.array(at, { maxLength: 600 }), fc.integer({ min: 1, max: 50 }), (instants, max) => {
         const schedule = createSchedule()
         instants.forEach((when, each) => {

@@ -9,7 +9,7 @@ import {
   type RotationMember,
   type RotationMembers,
 } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, expect, it } from 'vitest'
 import {
   createRotationRoster,
@@ -226,9 +226,9 @@ const sometimes = ['start', 'touch', 'evict', 'switch', 'observe', 'back', 'plan
 const kinds = [...often, ...sometimes]
 const steps = fc.array(fc.tuple(fc.constantFrom(...kinds), fc.nat(11), fc.nat(9)), { minLength: 20, maxLength: 80 })
 
-it('law: after any history, a roster agrees with a scan of all members, whichever state it saw before', () => {
+it('law: after any history, a roster agrees with a scan of all members, whichever state it saw before', async () => {
   const seen = { asked: 0, due: 0, behind: 0, finished: 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (sequence) => {
       const cluster = new Cluster()
       for (const first of BEGIN) cluster.step(first)

@@ -12,7 +12,7 @@ import {
   parseTrustBundle,
   verifyPeerSync,
 } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, expect, it } from 'vitest'
 import { observePresented } from '../../../packages/identity/src/extras/phased-rotation/observe.ts'
 import { evictionsDue } from '../../../packages/identity/src/extras/phased-rotation/stragglers.ts'
@@ -322,9 +322,9 @@ const KINDS = [
 ]
 const steps = fc.array(fc.tuple(fc.constantFrom(...KINDS), fc.nat(11)), { minLength: 20, maxLength: 90 })
 
-it('law: at no step is there a pair of nodes that cannot complete a mutual handshake', () => {
+it('law: at no step is there a pair of nodes that cannot complete a mutual handshake', async () => {
   const happened = new Set<string>()
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (sequence) => {
       const simulation = new Simulation()
       for (const step of sequence) {
@@ -346,8 +346,8 @@ it('law: at no step is there a pair of nodes that cannot complete a mutual hands
     expect({ type, happened: happened.has(type) }).toEqual({ type, happened: true })
 })
 
-it('law: after any history, a rotation reaches a stable state once all nodes are online', () => {
-  fc.assert(
+it('law: after any history, a rotation reaches a stable state once all nodes are online', async () => {
+  await fc.assert(
     fc.property(steps, (sequence) => {
       const simulation = new Simulation()
       for (const step of sequence.slice(0, 40)) simulation.step(step)
@@ -385,8 +385,8 @@ it('law: after any history, a rotation reaches a stable state once all nodes are
   )
 })
 
-it('law: a replayed log and a restored snapshot are the same state, after every event', () => {
-  fc.assert(
+it('law: a replayed log and a restored snapshot are the same state, after every event', async () => {
+  await fc.assert(
     fc.property(steps, (sequence) => {
       const simulation = new Simulation()
       for (const step of sequence) simulation.step(step)

@@ -1,7 +1,7 @@
 import { createPublicKey, X509Certificate } from 'node:crypto'
 import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import { type Certificate, parseSpiffeBundle, type SpiffeBundle, selfSignedRoot } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import {
   formatSpiffeBundle,
@@ -203,8 +203,8 @@ describe('law: readStrictJson', () => {
     }
   }
 
-  it('returns the same values as JSON.parse', () => {
-    fc.assert(
+  it('returns the same values as JSON.parse', async () => {
+    await fc.assert(
       fc.property(fc.json({ maxDepth: 6, stringUnit: codePoint }), (text) => {
         const own = readStrictJson(text)
         // Generated JSON has no repeated names, so the strict reader must accept it.
@@ -214,7 +214,7 @@ describe('law: readStrictJson', () => {
     )
   })
 
-  it('refuses every text that JSON.parse refuses', () => {
+  it('refuses every text that JSON.parse refuses', async () => {
     const pieces = fc.constantFrom(
       '{',
       '}',
@@ -241,7 +241,7 @@ describe('law: readStrictJson', () => {
       '"\u0007"',
       '\u00a0',
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(pieces, { maxLength: 12 }), (parts) => {
         const text = parts.join('')
         const own = readStrictJson(text)

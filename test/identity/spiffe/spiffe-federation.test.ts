@@ -7,7 +7,7 @@ import {
   parseTrustDomain,
   type TrustDomain,
 } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { formatSpiffeBundle } from '../../../packages/identity/src/extras/spiffe/bundle.ts'
 import { MAX_FEDERATED_DOMAINS } from '../../../packages/identity/src/extras/spiffe/federation.ts'
@@ -122,9 +122,9 @@ describe('two clusters that exchange bundles', () => {
     expect(run(state, refresh(document, parseTrustDomain('d0.test'))).size).toBe(MAX_FEDERATED_DOMAINS)
   })
 
-  it('law: a sequence number never decreases, in whatever order bundles arrive', () => {
+  it('law: a sequence number never decreases, in whatever order bundles arrive', async () => {
     const sequences = fc.array(fc.option(fc.bigInt(0n, 6n)), { minLength: 1, maxLength: 12 })
-    fc.assert(
+    await fc.assert(
       fc.property(sequences, ([first = null, ...rest]) => {
         let state = run(initial, federate(documentOf(first, foreign)))
         for (const [index, sequence] of rest.entries()) {

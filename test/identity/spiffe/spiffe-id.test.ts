@@ -7,7 +7,7 @@ import {
   type SpiffePeer,
   underSpiffePath,
 } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   MAX_SPIFFE_ID_BYTES,
@@ -81,9 +81,9 @@ describe('a spiffe id', () => {
     expect(() => parseTrustDomain('MARKED')).toThrow(/^(?!.*MARKED).*$/)
   })
 
-  it('law: every accepted id is canonical, and consists of its trust domain and its path', () => {
+  it('law: every accepted id is canonical, and consists of its trust domain and its path', async () => {
     const letters = fc.constantFrom(...Array.from('abzAZ09.-_/%:@?#\\ \n'))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit: letters, maxLength: 24 }), (rest) => {
         const text = `spiffe://${rest}`
         let id: ReturnType<typeof parseSpiffeId>

@@ -147,13 +147,13 @@ async function tryResumedSession(way: Way): Promise<void> {
   const { call, seen, hangUp, evict } = await begin(way)
   await hangUp()
   // A call fails if its client has not yet noticed the end of the connection.
-  await expect.poll(call).toBe(ANSWERED)
+  await expect.poll(async () => await call()).toBe(ANSWERED)
   expect(seen).toEqual({ requests: 2, handshakes: 2, resumed: way.resumes ? 1 : 0 })
 
   if (evict === undefined) return
   await evict()
   await hangUp()
-  await expect.poll(call).toMatch(EVICTED)
+  await expect.poll(async () => await call()).toMatch(EVICTED)
   expect(seen.requests).toBe(2)
 }
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
-import { createSecureServer } from 'node:http2'
+import { createSecureServer, type ServerHttp2Stream } from 'node:http2'
 import { createServer as createHttpsServer, request as httpsRequest } from 'node:https'
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
 import { create, createFileRegistry } from '@bufbuild/protobuf'
@@ -140,7 +140,7 @@ const http2: StackKind = {
   serve: async (hot, gate) => {
     const server = createSecureServer(hot.serverOptions())
     server.on('sessionError', () => undefined)
-    server.on('stream', (stream, headers) => {
+    server.on('stream', (stream: ServerHttp2Stream, headers) => {
       stream.on('error', () => undefined)
       stream.respond({ ':status': 200 })
       answerTo(headers[':path'] ?? '', stream, gate)

@@ -186,17 +186,20 @@ export function fakeHsm(...tokens: readonly FakeToken[]): FakeHsm {
         sign: async (algorithm, key, data) =>
           await enter(
             'sign',
-            async () => await webcrypto.subtle.sign(algorithm as webcrypto.EcdsaParams, nativeOf(key), data),
+            async () =>
+              await webcrypto.subtle.sign(algorithm as webcrypto.EcdsaParams, nativeOf(key), new Uint8Array(data)),
           ),
         encrypt: async (algorithm, key, data) =>
           await enter(
             'encrypt',
-            async () => await webcrypto.subtle.encrypt(algorithm as webcrypto.AesGcmParams, nativeOf(key), data),
+            async () =>
+              await webcrypto.subtle.encrypt(algorithm as webcrypto.AeadParams, nativeOf(key), new Uint8Array(data)),
           ),
         decrypt: async (algorithm, key, data) =>
           await enter(
             'decrypt',
-            async () => await webcrypto.subtle.decrypt(algorithm as webcrypto.AesGcmParams, nativeOf(key), data),
+            async () =>
+              await webcrypto.subtle.decrypt(algorithm as webcrypto.AeadParams, nativeOf(key), new Uint8Array(data)),
           ),
       }
       this.keyStorage = {

@@ -15,7 +15,7 @@ import {
   webCryptoSigner,
 } from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { signatureAlgorithmOf } from '../../../packages/identity/src/certificate/algorithms.ts'
 import { encodeEcdsaSignature } from '../../../packages/identity/src/certificate/ecdsa-signature.ts'
@@ -174,11 +174,11 @@ describe('law: raw ECDSA signatures', () => {
     expect(lengths.size).toBeGreaterThan(1)
   })
 
-  it('are encoded as two minimal positive integers that equal r and s', () => {
-    fc.assert(
+  it('are encoded as two minimal positive integers that equal r and s', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(32, 48, 66),
-        fc.infiniteStream(fc.constantFrom(0, 0, 1, 0x7f, 0x80, 0xff)),
+        fc.iterator(fc.constantFrom(0, 0, 1, 0x7f, 0x80, 0xff), { minLength: Number.POSITIVE_INFINITY }),
         (size, bytes) => {
           const raw = Uint8Array.from(bytes.take(2 * size))
           const der = encodeEcdsaSignature(raw)

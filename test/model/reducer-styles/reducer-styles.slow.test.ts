@@ -1,5 +1,5 @@
 import { generateUnlockKey, memoryStore, openJournal } from '@leastwise/raftlog/node'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { produce } from 'immer'
 import { expect, it } from 'vitest'
 import { givenDeciderWarnings } from '../../../packages/raftlog/src/node/app-state/decider-warnings.ts'
@@ -100,7 +100,7 @@ function mixesFrozenAndInPlace({ updates, reset }: Style): boolean {
 it('a journal equals a plain fold in each style of reducer, or a small test has warned', async () => {
   const allWarnings = collectWarnings()
   const seen = { warned: 0, mixed: 0, honest: 0 }
-  const property = fc.asyncProperty(STYLE, STEPS, async (style, steps) => {
+  const property = fc.property(STYLE, STEPS, async (style, steps) => {
     givenDeciderWarnings.clear()
     const earlier = allWarnings().length
     const warnings = (): string[] => allWarnings().slice(earlier)

@@ -1,5 +1,5 @@
 import { type AnchorHead, memoryAnchor } from '@leastwise/raftlog/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   decodeAnchorHead,
@@ -75,8 +75,8 @@ const outcome = (decode: (bytes: Uint8Array) => unknown, encode: (value: unknown
 }
 
 describe.each(codecs)('the encoding of an anchor %s', (_name, encode, decode, any, limit) => {
-  it('law: round-trips, and stays within its size limit', () => {
-    fc.assert(
+  it('law: round-trips, and stays within its size limit', async () => {
+    await fc.assert(
       fc.property(any, (value) => {
         const encoded = encode(value)
         expect(encoded.length).toBeLessThanOrEqual(limit)
@@ -85,8 +85,8 @@ describe.each(codecs)('the encoding of an anchor %s', (_name, encode, decode, an
     )
   })
 
-  it('law: with any bit flipped, is the canonical encoding of another value, or is refused with a code', () => {
-    fc.assert(
+  it('law: with any bit flipped, is the canonical encoding of another value, or is refused with a code', async () => {
+    await fc.assert(
       fc.property(any, fc.nat(), (value, where) => {
         const changed = encode(value).slice()
         changed[(where >> 3) % changed.length]! ^= 1 << (where & 7)
@@ -98,8 +98,8 @@ describe.each(codecs)('the encoding of an anchor %s', (_name, encode, decode, an
     )
   })
 
-  it('law: is refused if truncated at any byte, or followed by extra bytes', () => {
-    fc.assert(
+  it('law: is refused if truncated at any byte, or followed by extra bytes', async () => {
+    await fc.assert(
       fc.property(any, fc.uint8Array({ minLength: 1, maxLength: 8 }), (value, more) => {
         const encoded = encode(value)
         for (let length = 0; length < encoded.length; length += 1) {
@@ -111,8 +111,8 @@ describe.each(codecs)('the encoding of an anchor %s', (_name, encode, decode, an
     )
   })
 
-  it('law: garbage is refused with a code', () => {
-    fc.assert(
+  it('law: garbage is refused with a code', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 2000 }), (garbage) => {
         expect(outcome(decode, encode, garbage)).toBe('ANCHOR_MALFORMED')
       }),
@@ -143,7 +143,7 @@ describe('a log and its anchor', () => {
   it('law: after any sequence of operations, only the latest copy of the disk opens', async () => {
     const action = fc.constantFrom('append', 'group', 'state', 'snapshot', 'compact', 'replace', 'reopen', 'rotate')
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { minLength: 1, maxLength: 12 }), async (actions) => {
+      fc.property(fc.array(action, { minLength: 1, maxLength: 12 }), async (actions) => {
         const disk = crashDisk()
         const parts = { anchoring: { anchor: memoryAnchor() }, segmentBytes: 300 }
         let log = await createOn(disk, parts)

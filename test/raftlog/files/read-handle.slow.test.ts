@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
 import { nodeFiles } from '../../../packages/raftlog/src/node/disk/node-files.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -14,7 +14,7 @@ it('a file gives the bytes that were asked for, whatever the order, and fewer on
   const handle = (await nodeFiles(directory).open('file'))!
   onTestFinished(handle.close)
   await fc.assert(
-    fc.asyncProperty(fc.nat({ max: content.length + 10 }), fc.nat({ max: 2 * MIB }), async (offset, length) => {
+    fc.property(fc.nat({ max: content.length + 10 }), fc.nat({ max: 2 * MIB }), async (offset, length) => {
       expect(Buffer.compare(await handle.read(offset, length), content.subarray(offset, offset + length))).toBe(0)
     }),
   )

@@ -1,6 +1,6 @@
 import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
 import { type FrameContext, type FrameHead, RaftLogError, sealFrame } from '@leastwise/raftlog/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { termRuns } from '../../../packages/raftlog/src/files/term-runs.ts'
 import { createDek, deriveFileKey } from '../../../packages/raftlog/src/format/data-key.ts'
@@ -49,8 +49,8 @@ const header: fc.Arbitrary<FileHeader> = fc.oneof(
 const keyOf = (of: FileHeader) => suite.aead(deriveFileKey(dek, of, suite))
 
 describe('a file header', () => {
-  it('law: round-trips, passes authentication, and encodes to the same bytes again', () => {
-    fc.assert(
+  it('law: round-trips, passes authentication, and encodes to the same bytes again', async () => {
+    await fc.assert(
       fc.property(header, fc.uint8Array({ maxLength: 40 }), (wanted, rest) => {
         const { bytes } = encodeHeader(wanted, keyOf(wanted), suite)
         const { tag, lengthBytes, ...read } = decodeHeader(new Uint8Array([...bytes, ...rest]), 'f', suite)
@@ -62,8 +62,8 @@ describe('a file header', () => {
     )
   })
 
-  it('law: fails authentication if any one field is changed, even with a correct checksum', () => {
-    fc.assert(
+  it('law: fails authentication if any one field is changed, even with a correct checksum', async () => {
+    await fc.assert(
       fc.property(header, header, (one, other) => {
         const { bytes } = encodeHeader(one, keyOf(one), suite)
         const read = decodeHeader(bytes, 'f', suite)
@@ -77,16 +77,16 @@ describe('a file header', () => {
     )
   })
 
-  it('is refused when cut at any byte', () => {
-    const wanted = fc.sample(header, { seed: 1, numRuns: 1 })[0]!
+  it('is refused when cut at any byte', async () => {
+    const wanted = (await fc.sample(header, { seed: 1, numRuns: 1 }))[0]!
     const { bytes } = encodeHeader(wanted, keyOf(wanted), suite)
     for (let length = 0; length < bytes.length; length += 1) {
       expect(() => decodeHeader(bytes.slice(0, length), 'f', suite), `${length}`).toThrowCode('RECORD_TRUNCATED')
     }
   })
 
-  it('of a reused file is refused if its generation is invalid, or if the file is a snapshot', () => {
-    const [wanted] = fc.sample(fields, { seed: 1, numRuns: 1 }) as [Omit<FileHeader, 'kind' | 'over'>]
+  it('of a reused file is refused if its generation is invalid, or if the file is a snapshot', async () => {
+    const [wanted] = (await fc.sample(fields, { seed: 1, numRuns: 1 })) as [Omit<FileHeader, 'kind' | 'over'>]
     const refused = (salt: readonly number[], over: number, kind: 1 | 2): void => {
       const forged: FileHeader = {
         ...wanted,
@@ -103,15 +103,15 @@ describe('a file header', () => {
     refused([1, 2, 3], 5, 2)
   })
 
-  it('of an unknown version is refused as unsupported', () => {
-    const wanted = fc.sample(header, { seed: 1, numRuns: 1 })[0]!
+  it('of an unknown version is refused as unsupported', async () => {
+    const wanted = (await fc.sample(header, { seed: 1, numRuns: 1 }))[0]!
     const { bytes } = encodeHeader(wanted, keyOf(wanted), suite)
     bytes[4] = 5
     expect(() => decodeHeader(bytes, 'f', suite)).toThrowCode('RECORD_UNSUPPORTED_VERSION')
   })
 
-  it('law: garbage is refused with a code', () => {
-    fc.assert(
+  it('law: garbage is refused with a code', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (bytes, marked) => {
         if (marked) bytes.set([0x4c, 0x57, 0x4c, 0x47, 1, 1].slice(0, bytes.length))
         expect(() => decodeHeader(bytes, 'f', suite)).toThrow(RaftLogError)
@@ -127,8 +127,8 @@ describe('a frame', () => {
   const headOf = (bodyBytes: number, index: bigint, term: bigint) => ({ type: 1, count: 1, bodyBytes, index, term })
   const whole = (parts: readonly Uint8Array[]): Uint8Array => new Uint8Array(Buffer.concat(parts))
 
-  it('law: decrypts only in its own file and at its own position', () => {
-    fc.assert(
+  it('law: decrypts only in its own file and at its own position', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 200 }),
         fc.nat(1 << 20),
@@ -150,8 +150,8 @@ describe('a frame', () => {
     )
   })
 
-  it('law: does not decrypt if a field of its head is changed', () => {
-    fc.assert(
+  it('law: does not decrypt if a field of its head is changed', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 50 }),
         u63,
@@ -187,8 +187,8 @@ describe('a frame', () => {
 })
 
 describe('a file name', () => {
-  it('law: round-trips, and sorts in the order of its number', () => {
-    fc.assert(
+  it('law: round-trips, and sorts in the order of its number', async () => {
+    await fc.assert(
       fc.property(u63, u63, (one, other) => {
         expect(parseFileName(segmentName(one))).toEqual({ kind: 'segment', number: one })
         expect(parseFileName(snapshotName(one))).toEqual({ kind: 'snapshot', number: one })
@@ -208,8 +208,8 @@ describe('a file name', () => {
 describe('a hard state', () => {
   const state = fc.record({ term: u63, vote: fc.option(id), commit: u63 })
 
-  it('law: round-trips, and decodes as null if truncated, extended or with an invalid vote', () => {
-    fc.assert(
+  it('law: round-trips, and decodes as null if truncated, extended or with an invalid vote', async () => {
+    await fc.assert(
       fc.property(state, (wanted) => {
         const bytes = encodeHardState(wanted)
         expect(bytes.length).toBeLessThanOrEqual(MAX_STATE_BYTES)
@@ -225,8 +225,8 @@ describe('a hard state', () => {
     )
   })
 
-  it('law: has only one encoding', () => {
-    fc.assert(
+  it('law: has only one encoding', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 17, maxLength: 90 }), (bytes) => {
         bytes[16] = bytes.length - 17
         const read = decodeHardState(bytes)
@@ -237,9 +237,9 @@ describe('a hard state', () => {
 })
 
 describe('termRuns', () => {
-  it('law: gives the same terms as a plain list with one term for each index', () => {
+  it('law: gives the same terms as a plain list with one term for each index', async () => {
     const put = fc.record({ back: fc.nat(6), raise: fc.nat(2), count: fc.integer({ min: 1, max: 5 }) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(put, { maxLength: 20 }), (puts) => {
         const terms = termRuns({ index: 10n, term: 3n })
         let list: bigint[] = []

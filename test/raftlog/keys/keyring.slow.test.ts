@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
 import { clearWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createDek, dekId } from '../../../packages/raftlog/src/format/data-key.ts'
 import {
@@ -166,7 +166,7 @@ describe('a key ring', () => {
     const nearly = fc
       .tuple(fc.nat(real.length - 1), fc.uint8Array({ maxLength: 8 }), fc.nat(8))
       .map(([at, patch, cut]) => new Uint8Array([...real.slice(0, at), ...patch, ...real.slice(at + cut)]))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 300 }), nearly), (bytes) => {
         let ring: Keyring
         try {

@@ -1,13 +1,13 @@
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { webCipherSuite } from '@leastwise/raftlog/web'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 
 const bytes = fc.uint8Array({ maxLength: 100 })
 const exactly = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
 
-it('the cipher suite for browsers gives the same bytes as that of Node', () => {
-  fc.assert(
+it('the cipher suite for browsers gives the same bytes as that of Node', async () => {
+  await fc.assert(
     fc.property(exactly(32), exactly(12), bytes, bytes, fc.nat(), (key, nonce, associated, plain, seed) => {
       const [inWeb, inNode] = [webCipherSuite, nodeCipherSuite].map((suite) => {
         const aead = suite.aead(key)

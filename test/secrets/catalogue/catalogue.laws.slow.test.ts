@@ -11,7 +11,7 @@ import {
   SecretsError,
   secretCatalogue,
 } from '@leastwise/secrets/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { inspectSecret, secretVersions } from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { incrementalSet } from '../assignments/incremental-set.ts'
@@ -312,8 +312,8 @@ const answers = (state: SecretCatalogueState) => ({
   nodes: NODES.map((node) => [shown(assignmentsOf(state, node)), assignmentsOf(state, node).tasks]),
 })
 
-it('the catalogue agrees with a naive model after every command', () => {
-  fc.assert(
+it('the catalogue agrees with a naive model after every command', async () => {
+  await fc.assert(
     fc.property(commands, (list) => {
       const { run, state } = driveCatalogue()
       const dumb = oracle()
@@ -348,8 +348,8 @@ it('the catalogue agrees with a naive model after every command', () => {
   )
 })
 
-it('replaying the log, or the shortest history, gives the same state of the catalogue', () => {
-  fc.assert(
+it('replaying the log, or the shortest history, gives the same state of the catalogue', async () => {
+  await fc.assert(
     fc.property(commands, (list) => {
       const { run, state, log } = driveCatalogue()
       for (const one of list) attempt(run, one)
@@ -361,8 +361,8 @@ it('replaying the log, or the shortest history, gives the same state of the cata
   )
 })
 
-it('incremental sets give the same result as a complete set', () => {
-  fc.assert(
+it('incremental sets give the same result as a complete set', async () => {
+  await fc.assert(
     fc.property(commands, nodeId, (list, node) => {
       const { run, state } = driveCatalogue()
       const hold = createHold<GrantedTask>()
@@ -393,8 +393,8 @@ it('incremental sets give the same result as a complete set', () => {
   )
 })
 
-it('sets name secrets before the tasks that need them, and remove tasks before secrets', () => {
-  fc.assert(
+it('sets name secrets before the tasks that need them, and remove tasks before secrets', async () => {
+  await fc.assert(
     fc.property(commands, nodeId, (list, node) => {
       const { run, state } = driveCatalogue()
       for (const one of list.slice(0, list.length / 2)) attempt(run, one)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { PersistentMap } from '../../../packages/secrets/src/catalogue/persistent-map.ts'
 
@@ -9,8 +9,8 @@ const key = fc.oneof(
 )
 const step = fc.tuple(fc.constantFrom('with', 'without'), key, fc.nat())
 
-it('behaves as a Map does, and every older map stays as it was', () => {
-  fc.assert(
+it('behaves as a Map does, and every older map stays as it was', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
       let map = PersistentMap.empty<number>()
       const model = new Map<string, number>()

@@ -1,5 +1,5 @@
 import { type AssignedTask, type AssignmentSet, createHold, Secret, SecretsError } from '@leastwise/secrets/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 
 const id = fc.constantFrom('s0', 's1', 's2', 's3')
@@ -38,8 +38,8 @@ const step = fc.oneof(
   fc.record({ do: fc.constant('clear' as const) }),
 )
 
-it('a hold has each held value in memory once, and has wiped all others, after any operations', () => {
-  fc.assert(
+it('a hold has each held value in memory once, and has wiped all others, after any operations', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const memory: Uint8Array[] = []
       const hold = createHold<AssignedTask>({
@@ -76,8 +76,8 @@ it('a hold has each held value in memory once, and has wiped all others, after a
   )
 })
 
-it('a released task stays released until it is removed, whatever later sets contain', () => {
-  fc.assert(
+it('a released task stays released until it is removed, whatever later sets contain', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(change, { maxLength: 6 }), { maxLength: 10 }), (sets) => {
       const hold = createHold<AssignedTask>()
       hold.apply({

@@ -1,5 +1,5 @@
 import { SecretsError } from '@leastwise/secrets/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   handlesSignal,
@@ -81,7 +81,7 @@ describe('parseMountInfo', () => {
   })
 })
 
-it('parseSwaps and parseMountInfo give a value or a coded error for truncated text and garbage', () => {
+it('parseSwaps and parseMountInfo give a value or a coded error for truncated text and garbage', async () => {
   const texts = [...vectors.swaps.map(({ text }) => text), vectors.mountinfo.text]
   for (const text of texts) {
     for (let at = 0; at < text.length; at += 1) {
@@ -89,7 +89,7 @@ it('parseSwaps and parseMountInfo give a value or a coded error for truncated te
       total(parseMountInfo, text.slice(0, at))
     }
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(' ', '\n', '\t', '-', '/', '\\', '0', '4', 'x', ',') }), (text) => {
       total(parseSwaps, text)
       total(parseMountInfo, text)

@@ -1,5 +1,5 @@
 import { Secret } from '@leastwise/secrets'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createSecretMask } from '../../../packages/agent/src/output/secret-mask.ts'
 
@@ -35,11 +35,11 @@ function expected(text: string, secrets: readonly string[]): string {
 }
 
 describe('masking of secrets in task output', () => {
-  it('masks only the secrets, at any position, even if they overlap or are split across chunks', () => {
+  it('masks only the secrets, at any position, even if they overlap or are split across chunks', async () => {
     const letters = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), minLength: 1, maxLength: 5 })
     const text = fc.string({ unit: fc.constantFrom('a', 'b', 'c', '.'), maxLength: 60 })
     const sizes = fc.array(fc.nat(7), { maxLength: 12 })
-    fc.assert(
+    await fc.assert(
       fc.property(text, sizes, fc.array(letters, { maxLength: 3 }), (printed, cuts, secrets) => {
         expect(shown(printed, cuts, ...secrets)).toBe(expected(printed, secrets))
       }),

@@ -1,8 +1,9 @@
 import { join } from 'node:path'
-import { Duplex, PassThrough } from 'node:stream'
+import { type Duplex, PassThrough } from 'node:stream'
 import { openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { expect, it } from 'vitest'
+import { duplexOf } from '../../../../test/support/duplex-of.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 
 it('an agent that was evicted during a rotation learns of it afterwards', { timeout: 90_000 }, async () => {
@@ -11,8 +12,8 @@ it('an agent that was evicted during a rotation learns of it afterwards', { time
   const connect = (): Duplex => {
     if (network.isDown) throw new Error('no network')
     const [up, down] = [new PassThrough(), new PassThrough()]
-    manager.accept(Duplex.from({ readable: up, writable: down }))
-    const stream = Duplex.from({ readable: down, writable: up }).on('error', () => undefined)
+    manager.accept(duplexOf({ readable: up, writable: down }))
+    const stream = duplexOf({ readable: down, writable: up }).on('error', () => undefined)
     network.streams.push(stream)
     return stream
   }

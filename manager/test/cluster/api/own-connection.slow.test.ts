@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect as connectTcp, createServer, Socket } from 'node:net'
 import { join } from 'node:path'
-import { Duplex, PassThrough, Transform } from 'node:stream'
+import { type Duplex, PassThrough, Transform } from 'node:stream'
 import { setImmediate as turn } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { type Manager, type ManagerEvent, type NodeEvent, openManager } from '@leastwise/cluster'
@@ -9,6 +9,7 @@ import { openAgent } from '@leastwise/cluster/agent'
 import { systemClock, systemRandom } from '@leastwise/identity/node'
 import { joinCluster } from '@leastwise/swarm/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { duplexOf } from '../../../../test/support/duplex-of.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { STREAM_ADDRESS } from '../../../packages/swarm/src/client/address.ts'
 import { openStreamLink } from '../../../packages/swarm/src/node/client/manager-link.ts'
@@ -18,8 +19,8 @@ const PATIENT = { timeout: 30_000 }
 
 function streamTo(manager: Manager, options: { readonly address?: string } = {}): Duplex {
   const [up, down] = [new PassThrough(), new PassThrough()]
-  manager.accept(Duplex.from({ readable: up, writable: down }), options)
-  return Duplex.from({ readable: down, writable: up }).on('error', () => undefined)
+  manager.accept(duplexOf({ readable: up, writable: down }), options)
+  return duplexOf({ readable: down, writable: up }).on('error', () => undefined)
 }
 
 async function start(given: object = {}) {
@@ -164,8 +165,8 @@ describe("an agent on the application's streams", { timeout: 60_000 }, () => {
       const wire = () =>
         new Transform({ transform: (chunk: Buffer, _encoding, done) => done(null, isCut ? undefined : chunk) })
       const [up, down] = [wire().on('data', () => (received += 1)), wire()]
-      manager.accept(streams[streams.push(Duplex.from({ readable: up, writable: down })) - 1]!)
-      return Duplex.from({ readable: down, writable: up })
+      manager.accept(streams[streams.push(duplexOf({ readable: up, writable: down })) - 1]!)
+      return duplexOf({ readable: down, writable: up })
     }
     const signal = AbortSignal.timeout(30_000)
     const parts = { addresses: [STREAM_ADDRESS] as const, clock: systemClock, random: systemRandom, signal }

@@ -1,6 +1,6 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Needle, scanDirectories } from '../../../../examples/sdk-demo/byte-scan.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
@@ -42,13 +42,13 @@ describe('the test helper that scans files for secret values', () => {
     expect(findings(text, [{ name: 'the value', bytes }])).toEqual(['the value in base64'])
   })
 
-  it('finds a random value at a random position, but not a value that differs by one bit', () => {
+  it('finds a random value at a random position, but not a value that differs by one bit', async () => {
     const place = fc.tuple(
       fc.uint8Array({ minLength: 16, maxLength: 48 }),
       fc.uint8Array({ maxLength: 30 }),
       fc.uint8Array({ maxLength: 30 }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(place, fc.constantFrom('latin1', 'base64', 'hex' as const), ([bytes, before, after], encoding) => {
         const write = (value: Uint8Array): Buffer =>
           Buffer.from(Buffer.concat([before, value, after]).toString(encoding), 'latin1')

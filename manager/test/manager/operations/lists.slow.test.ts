@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ListPage } from '../../../packages/contract/src/answers/common.ts'
 import { decodeRequest } from '../../../packages/contract/src/calls/wire-form.ts'
@@ -46,10 +46,10 @@ describe('list requests of operators', () => {
     }
   })
 
-  it('paging neither skips nor repeats an item while other items are added and removed', () => {
+  it('paging neither skips nor repeats an item while other items are added and removed', async () => {
     const entry = fc.tuple(fc.nat(300), fc.nat(9)).map(([id, at]) => itemOf(`i${id}`, at, MIB))
     const items = fc.uniqueArray(entry, { maxLength: 12, selector: ({ id }) => id })
-    fc.assert(
+    await fc.assert(
       fc.property(items, items, (stay, change) => {
         const passing = change.filter(({ id }) => !stay.some((one) => one.id === id))
         const seen: string[] = []

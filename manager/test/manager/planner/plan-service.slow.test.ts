@@ -1,5 +1,5 @@
 import { type ActualService, planService, type ServiceCopy, type ServiceNode } from '@leastwise/cluster'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 const NOW = 1_000_000_000
@@ -193,7 +193,7 @@ describe('planService', () => {
     expect(plan(2, { copies: [{ ...waiting, endedAt: NOW }], nodes: [node('a', { maxCopies: 1 })] }).said).toBe('')
   })
 
-  it('from any state, repeated planService calls reach exactly the desired set of copies, and no call mutates its arguments', () => {
+  it('from any state, repeated planService calls reach exactly the desired set of copies, and no call mutates its arguments', async () => {
     const states = fc.constantFrom('failed', 'running', 'starting', 'stopped', 'stopping', 'waiting' as const)
     const anyCopy = fc.record({
       state: states,
@@ -202,7 +202,7 @@ describe('planService', () => {
     })
     const nodes = [node('a'), node('b'), node('c', { isDrained: true }), node('d', { state: 'lost' })]
     const answer = { starting: 'running', stopping: 'stopped' } as const
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyCopy, { maxLength: 8 }), fc.nat(6), (given, replicas) => {
         const copies = new Map(given.map((one, at) => [at + 1, copy(at + 1, one.nodeId, one)]))
         for (let round = 0; round < 100; round += 1) {

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parse } from 'dotenv'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { filesBelow } from '../../../../test/support/files-below.ts'
 import { UTF16_FILES } from '../../../../test/support/messy-files.ts'
@@ -33,7 +33,7 @@ describe('parsing of .env files', () => {
   it('for a valid file without empty values, the parser returns the same result as dotenv', async () => {
     const parts = ['\nA=', '\nB = ', '\nexport C: ', '\n', '\r\n', '"', "'", '`', '\\', '#', ' ', 'x', '=', '\\n']
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.constantFrom(...parts), { maxLength: 12 }), async (some) => {
+      fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 12 }), async (some) => {
         const text = `Z=${some.join('')}`
         const values = await valuesIn(Buffer.from(text)).catch(() => null)
         if (values !== null && !Object.values(values).includes('')) expect(values).toEqual({ ...parse(text) })

@@ -1,5 +1,5 @@
 import type { SecretReport } from '@leastwise/swarm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { generateSignedHistory, verifySignedHistory } from '../../../packages/manager/src/keys/signed-history.ts'
@@ -96,7 +96,7 @@ describe('delivery receipts for secrets', () => {
     expect([...listStoredReceipts(own.receipts)].at(-1)).toMatchObject({ secretId: 's1', version: 1, pinned: true })
   })
 
-  it('one node cannot create an unlimited number of receipts', () => {
+  it('one node cannot create an unlimited number of receipts', async () => {
     const report = fc.record({
       taskId: fc.constantFrom('t1', 't2', 't3'),
       secretId: fc.constantFrom('s1', 's1.t1', 's1.t2', 's2'),
@@ -105,7 +105,7 @@ describe('delivery receipts for secrets', () => {
       at: fc.integer(),
       reason: fc.string({ maxLength: 400 }),
     }) as fc.Arbitrary<SecretReport>
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(report, { maxLength: 200 }), (reports) => {
         const state = told(after(running, ...runTask('t2', 's1', NODE)), reports)
         // Two tasks that have one version, pinned or not, and four things to say of each.

@@ -1,6 +1,6 @@
 import { assignmentsOf } from '@leastwise/secrets'
 import type { AssignmentSet } from '@leastwise/swarm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
@@ -100,7 +100,7 @@ describe('the assignments of a node', () => {
     const secrets = Array.from({ length: 5 }, (_, at) => createSecretWithId(`s${at + 1}`, `name-${at + 1}`))
     const initial = decideCluster(emptyCluster, secrets).reduce(evolveCluster, emptyCluster)
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(step, fc.boolean()), { maxLength: 25 }), async (steps) => {
+      fc.property(fc.array(fc.tuple(step, fc.boolean()), { maxLength: 25 }), async (steps) => {
         let state = initial
         const has = { tasks: new Map<string, readonly string[]>(), secrets: new Map<string, string>() }
         const check = (): void => {

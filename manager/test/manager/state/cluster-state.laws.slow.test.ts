@@ -1,7 +1,7 @@
 import { createCsr, parseClusterId, parseNodeId, parseTrustDomain } from '@leastwise/identity'
 import { createNodeKey } from '@leastwise/identity/node'
 import { listSecrets } from '@leastwise/secrets'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { testCluster } from '../../../../test/support/test-authority.ts'
 import {
@@ -156,8 +156,8 @@ const readEvents = (entry: Uint8Array): Parameters<typeof evolveCluster>[1][] =>
   decodePlainData(entry) as Parameters<typeof evolveCluster>[1][]
 
 describe('the state of a cluster', () => {
-  it('replaying the journal gives the same state', () => {
-    fc.assert(
+  it('replaying the journal gives the same state', async () => {
+    await fc.assert(
       fc.property(history, (batches) => {
         const { state, entries } = live(batches)
         const replayed = entries.flatMap(readEvents).reduce(evolveCluster, emptyCluster)
@@ -168,8 +168,8 @@ describe('the state of a cluster', () => {
     )
   })
 
-  it('a state restored from a snapshot equals the original, and handles later changes in the same way', () => {
-    fc.assert(
+  it('a state restored from a snapshot equals the original, and handles later changes in the same way', async () => {
+    await fc.assert(
       fc.property(history, history, (batches, more) => {
         const { state } = live(batches)
         const restored = readEvents(encodePlainData([...snapshotEventsOf(state)])).reduce(evolveCluster, emptyCluster)
@@ -189,8 +189,8 @@ describe('the state of a cluster', () => {
     )
   })
 
-  it('later events do not mutate an earlier state object', () => {
-    fc.assert(
+  it('later events do not mutate an earlier state object', async () => {
+    await fc.assert(
       fc.property(history, (batches) => {
         let state = emptyCluster
         const seen: { readonly state: ClusterState; readonly then: string }[] = []

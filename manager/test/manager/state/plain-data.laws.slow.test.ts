@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { codePoint } from '../../../../test/support/code-point.ts'
 import {
@@ -35,8 +35,8 @@ const { value: plain } = fc.letrec<{ value: unknown }>((tie) => ({
 }))
 
 describe('a journal record', () => {
-  it('a record is unchanged after encoding and decoding', () => {
-    fc.assert(
+  it('a record is unchanged after encoding and decoding', async () => {
+    await fc.assert(
       fc.property(plain, (value) => {
         expect(decodePlainData(encodePlainData(value))).toEqual(value)
       }),
@@ -44,8 +44,8 @@ describe('a journal record', () => {
     )
   })
 
-  it('decoding and re-encoding a record gives the same bytes', () => {
-    fc.assert(
+  it('decoding and re-encoding a record gives the same bytes', async () => {
+    await fc.assert(
       fc.property(plain, (value) => {
         const bytes = encodePlainData(value)
         expect(text(encodePlainData(decodePlainData(bytes)))).toBe(text(bytes))
@@ -92,8 +92,8 @@ describe('a journal record', () => {
 })
 
 describe('a list in a journal', () => {
-  it('writing a list item by item gives the same bytes as encoding the whole list, and the list can be read item by item', () => {
-    fc.assert(
+  it('writing a list item by item gives the same bytes as encoding the whole list, and the list can be read item by item', async () => {
+    await fc.assert(
       fc.property(fc.array(plain, { maxLength: 6 }), fc.nat(200), (items, expected) => {
         const list = createListWriter(expected)
         for (const item of items) list.add(item)
@@ -105,14 +105,14 @@ describe('a list in a journal', () => {
     )
   })
 
-  it('readList refuses every input that decodePlain refuses', () => {
+  it('readList refuses every input that decodePlain refuses', async () => {
     const near = fc
       .tuple(fc.array(plain, { maxLength: 3 }), fc.nat(), fc.constantFrom('', ',', '"', '[', ']', '{', '}', ' ', '\\'))
       .map(([items, at, other]) => {
         const whole = text(encodePlainData(items))
         return `${whole.slice(0, at % whole.length)}${other}${whole.slice((at % whole.length) + 1)}`
       })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(near, fc.json(), fc.string()), (json) => {
         const outcome = (read: () => unknown): unknown => {
           try {
@@ -143,16 +143,16 @@ describe('a damaged journal record', () => {
     }
   }
 
-  it('arbitrary bytes cause no error other than JOURNAL_UNREADABLE', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void readOrCode(bytes)))
+  it('arbitrary bytes cause no error other than JOURNAL_UNREADABLE', async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void readOrCode(bytes)))
   })
 
-  it('arbitrary JSON causes no error other than JOURNAL_UNREADABLE', () => {
+  it('arbitrary JSON causes no error other than JOURNAL_UNREADABLE', async () => {
     const tagged = fc.oneof(
       fc.jsonValue(),
       fc.tuple(fc.constantFrom(...TAGS), fc.jsonValue()).map(([tag, item]) => ({ [tag]: item })),
     )
-    fc.assert(fc.property(tagged, (json) => void readOrCode(utf8(JSON.stringify(json)))))
+    await fc.assert(fc.property(tagged, (json) => void readOrCode(utf8(JSON.stringify(json)))))
   })
 
   it('refuses a record that is truncated at any byte', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   decideCluster,
@@ -100,8 +100,8 @@ const encodedBytes = (state: ClusterState): number =>
   '[]'.length
 
 describe('the size estimate for secrets and tasks', () => {
-  it('the estimate is never below the encoded size, and is the same after a restore from a snapshot', () => {
-    fc.assert(
+  it('the estimate is never below the encoded size, and is the same after a restore from a snapshot', async () => {
+    await fc.assert(
       fc.property(create, fc.array(batch, { maxLength: 20, size: 'max' }), (first, more) => {
         let state = emptyCluster
         for (const commands of [first, ...more]) {

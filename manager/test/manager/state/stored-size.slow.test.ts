@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { codePoint } from '../../../../test/support/code-point.ts'
 import {
@@ -22,7 +22,7 @@ const secretOf = (id: string, value: Uint8Array, labels: Readonly<Record<string,
 const remove = (id: string): ClusterCommand => ({ part: 'secrets', command: { type: 'remove', id } })
 
 describe('the stored size of secrets and tasks', () => {
-  it('the actual size in a snapshot never exceeds the estimate, and the estimate returns to zero when everything is removed', () => {
+  it('the actual size in a snapshot never exceeds the estimate, and the estimate returns to zero when everything is removed', async () => {
     const word = fc.string({ unit: codePoint, maxLength: 60 }).map((text) => text.replaceAll('\0', '') || 'x')
     const label = fc.string({ maxLength: 60 }).map((text) => text.replaceAll(/\p{Cc}/gu, ''))
     const long = fc.tuple(word, fc.integer({ min: 1, max: 12 })).map(([text, times]) => text.repeat(times))
@@ -32,7 +32,7 @@ describe('the stored size of secrets and tasks', () => {
       { templates, env: templates, service: fc.constant('s'.repeat(63)), secretSignal: fc.constant('SIGHUP') },
       { requiredKeys: [], noNullPrototype: false },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 200 }),
         label,

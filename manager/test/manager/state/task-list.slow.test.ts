@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   countActiveTasksOnNode,
@@ -236,7 +236,7 @@ describe('the task list', () => {
     expect(tasksStatePart.decide(some, next)).toContainEqual({ type: 'ended-forgotten', ids: ['t4'] })
   })
 
-  it('replaying the events gives the same task list, and mutates no earlier state', () => {
+  it('replaying the events gives the same task list, and mutates no earlier state', async () => {
     const ids = fc.constantFrom('t1', 't2', 't3')
     const nodes = fc.constantFrom('node-a', 'node-b')
     const command: fc.Arbitrary<TaskCommand> = fc.oneof(
@@ -253,7 +253,7 @@ describe('the task list', () => {
       nodes.map((nodeId) => ({ type: 'forget-node', nodeId, now: 20 }) as const),
       fc.integer({ min: 1, max: 2 }).map((limit) => ({ type: 'set-history', limit }) as const),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 30 }), (commands) => {
         let state = tasksStatePart.initial
         const journal = []

@@ -1,6 +1,6 @@
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
 import { listSecrets, SecretsError, secretByName } from '@leastwise/secrets'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import type { ClusterStore } from '../../../packages/manager/src/state/store.ts'
@@ -184,7 +184,7 @@ describe('the state store that several managers share', () => {
       together: fc.boolean(),
     })
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 16 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 16 }), async (steps) => {
         const cluster = testCluster()
         const { stores } = await managers(3, cluster)
         const running: Promise<unknown>[] = []

@@ -1,5 +1,5 @@
 import { memoryLog } from '@leastwise/raftlog'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../../../test/support/until.ts'
 import {
@@ -40,9 +40,9 @@ async function storeWithWorkers(...numbers: readonly number[]) {
 }
 
 describe('the capabilities that a node reports', () => {
-  it('parseAbilities accepts any string, and drops invalid handler names', () => {
+  it('parseAbilities accepts any string, and drops invalid handler names', async () => {
     const word = fc.oneof(fc.constantFrom('worker', 'functions', 'programs', '=', '=bill', 'max=3'), fc.string())
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word), (words) => {
         const text = formatAbilities(parseAbilities(words.join(' ')))
         expect(formatAbilities(parseAbilities(text))).toBe(text)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { checkAlways, settle } from '../laws.ts'
 import { MACHINES, type Machine } from '../model.ts'
 import { type Command, command } from './command.ts'

@@ -1,4 +1,4 @@
-import type fc from 'fast-check'
+import type * as fc from 'fast-check'
 import type { Model } from '../model.ts'
 import type { System } from '../system.ts'
 

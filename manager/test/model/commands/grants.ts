@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MACHINES, type Machine, type ModelGrant, SECRETS, type SecretName } from '../model.ts'
 import { type Command, command } from './command.ts'
 import { existingSecret } from './secrets.ts'

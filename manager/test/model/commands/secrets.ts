@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import { granteesOf, MACHINES, type Model, newValue, SECRETS, type SecretName } from '../model.ts'
 import type { System } from '../system.ts'

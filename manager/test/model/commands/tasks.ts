@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import { MACHINES, type Machine, SECRETS } from '../model.ts'
 import { ENDINGS, type Spec } from '../work.ts'

@@ -1,7 +1,7 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=30 npx vitest run manager/test/model/kept-data
 // A testbed has no container engine. So this model has a real manager and real workers, with mock engines.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { startDatabase } from './database.ts'
@@ -15,7 +15,8 @@ const KEPT_PATHS = ['/var/lib/db', '/var/lib/db/data', '/typo']
 
 // The runs take their faults from shuffled lists of all faults, so that two runs have each fault.
 const names = Object.keys(FAULTS)
-const order = fc.sample(fc.shuffledSubarray(names, { minLength: names.length }), { seed: SEED, numRuns: RUNS }).flat()
+const shuffled = fc.shuffledSubarray(names, { minLength: names.length })
+const order = (await fc.sample(shuffled, { seed: SEED, numRuns: RUNS })).flat()
 const runs = Array.from({ length: RUNS }, (_, run) => ({
   keptPath: KEPT_PATHS[(SEED + run) % KEPT_PATHS.length]!,
   faults: order.slice(run * FAULTS_PER_RUN, (run + 1) * FAULTS_PER_RUN),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import { MARK, SECRETS, type SecretName } from '../model.ts'
 import { checkNothingLeaks, type SealingModel, settle } from './model.ts'

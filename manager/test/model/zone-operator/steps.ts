@@ -1,5 +1,5 @@
 import type { ManagerCalls } from '@leastwise/cluster'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { FOREIGN_SECRETS, ZONE, type ZoneWorld } from './world.ts'
 
 interface Step {

@@ -1,7 +1,8 @@
 import { once } from 'node:events'
+import type { ServerHttp2Stream } from 'node:http2'
 import * as http2 from 'node:http2'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import {
   createHeaderReader,
@@ -131,7 +132,7 @@ describe('HPACK compatibility with node:http2', () => {
   let port = 0
   beforeAll(async () => {
     port = await portOf(server)
-    server.on('stream', (stream, headers) => {
+    server.on('stream', (stream: ServerHttp2Stream, headers) => {
       received.push(headers)
       stream.on('error', () => undefined)
       stream.respond({ ':status': 200 }, { endStream: true })
@@ -159,7 +160,7 @@ describe('HPACK compatibility with node:http2', () => {
       { minLength: 20, maxLength: 20 },
     )
     await fc.assert(
-      fc.asyncProperty(lists, async (requests) => {
+      fc.property(lists, async (requests) => {
         const sent: Buffer[] = []
         const relay = createServer((near) => {
           near.on('data', (chunk: Buffer) => sent.push(chunk))

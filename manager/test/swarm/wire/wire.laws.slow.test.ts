@@ -8,7 +8,7 @@ import type {
   TaskState,
   TaskStatusUpdate,
 } from '@leastwise/swarm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   AssignmentsMessageSchema,
@@ -80,7 +80,7 @@ const change: fc.Arbitrary<AssignmentChange> = fc.oneof(
 )
 
 describe('wire format round trips', () => {
-  it('decoding an assignment set returns the encoded changes, sorted in the order in which the node must apply them', () => {
+  it('decoding an assignment set returns the encoded changes, sorted in the order in which the node must apply them', async () => {
     const key = (one: AssignmentChange): string =>
       one.action === 'remove' ? one.item.id : one.item.kind === 'task' ? one.item.task.id : one.item.secret.id
     const is =
@@ -88,7 +88,7 @@ describe('wire format round trips', () => {
       (one: AssignmentChange) =>
         one.item.kind === kind && actions.includes(one.action)
     const changes = fc.uniqueArray(change, { maxLength: 6, selector: key })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom('complete' as const, 'incremental' as const),
         text,
@@ -132,7 +132,7 @@ describe('wire format round trips', () => {
     }
   })
 
-  it('a node description is unchanged after encoding and decoding', () => {
+  it('a node description is unchanged after encoding and decoding', async () => {
     const description: fc.Arbitrary<NodeDescription> = fc.record({
       hostname: text,
       architecture: text,
@@ -144,7 +144,7 @@ describe('wire format round trips', () => {
       plugins: fc.array(fc.record({ type: text, name: text }), { maxLength: 3 }),
       tls: fc.option(fc.record({ trustRoot: bytes, issuerSubject: bytes, issuerPublicKey: bytes })),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(description, (value) => {
         const wire = toBinary(NodeDescriptionSchema, encodeDescription(value))
         expect(decodeDescription(fromBinary(NodeDescriptionSchema, wire))).toEqual(value)
@@ -152,7 +152,7 @@ describe('wire format round trips', () => {
     )
   })
 
-  it('a session message is unchanged after encoding and decoding', () => {
+  it('a session message is unchanged after encoding and decoding', async () => {
     const peer = fc.record({
       nodeId: id,
       address: fc.stringMatching(/^[a-z]{1,9}:[1-9][0-9]{0,3}$/),
@@ -168,7 +168,7 @@ describe('wire format round trips', () => {
         { maxLength: 6 },
       ),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(id, id, update, (nodeId, sessionId, value) => {
         const wire = toBinary(SessionMessageSchema, encodeSessionMessage(nodeId, sessionId, value))
         expect(decodeSessionMessage(fromBinary(SessionMessageSchema, wire))).toEqual({ sessionId, ...value })
@@ -176,7 +176,7 @@ describe('wire format round trips', () => {
     )
   })
 
-  it('a task status is unchanged after encoding and decoding, except that only a finished task has an exit code', () => {
+  it('a task status is unchanged after encoding and decoding, except that only a finished task has an exit code', async () => {
     const update: fc.Arbitrary<TaskStatusUpdate> = fc.record({
       taskId: id,
       state,
@@ -186,7 +186,7 @@ describe('wire format round trips', () => {
       exitCode: fc.option(fc.nat(255)),
       pid: fc.integer({ min: 1, max: 65_535 }),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(update, (value) => {
         const wire = toBinary(UpdateTaskStatusRequest_TaskStatusUpdateSchema, encodeTaskStatus(value))
         const updates = [fromBinary(UpdateTaskStatusRequest_TaskStatusUpdateSchema, wire)]

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { IdentityError } from '@leastwise/identity'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { openBox, openInSlices, sealBox, sealList } from '../../../../packages/base/src/node/block/aes-box.ts'
 import { openBlock } from '../../../../packages/base/src/node/block/open-block.ts'
@@ -18,7 +18,7 @@ it('a record that is longer than the longest string is parsed as JSON.parse woul
   const syntax = fc.string({ unit: fc.constantFrom('"', '\\', ',', '[', ']', '{', '}', 'ü') })
   const lists = fc.array(fc.oneof(syntax, fc.dictionary(syntax, syntax), fc.jsonValue({ maxDepth: 3 })))
   await fc.assert(
-    fc.asyncProperty(lists, async (events) => {
+    fc.property(lists, async (events) => {
       for (const content of [events, { id: 'a-1', events }, { id: 'a-1', events, claimMs: 5 }]) {
         const json = JSON.stringify(content)
         expect(JSON.stringify(await parseRecord(Buffer.from(json), 1))).toBe(json)

@@ -20,7 +20,7 @@ async function portOf(server: Server): Promise<number> {
 
 it('the next call replaces a connection that the peer closes during a ping', async () => {
   const etcd = createServer()
-  etcd.on('stream', (stream) => {
+  etcd.on('stream', (stream: ServerHttp2Stream) => {
     stream.respond()
     stream.end()
   })
@@ -72,7 +72,7 @@ it('a connection is closed when it has had no call for its idle time, and never 
 
 it('a response that has arrived whole before its first read is read to its end', async () => {
   const server = createServer()
-  server.on('stream', (stream) => {
+  server.on('stream', (stream: ServerHttp2Stream) => {
     stream.respond()
     stream.end('answer')
   })

@@ -2,14 +2,15 @@
 // that connection, and emits it as a connection of its server.
 
 import type { Server } from 'node:https'
-import { Duplex, PassThrough } from 'node:stream'
+import { type Duplex, PassThrough } from 'node:stream'
 import { expect, it } from 'vitest'
+import { duplexOf } from '../../../support/duplex-of.ts'
 import { openServer, send } from './support.ts'
 
 function relayTo(server: Server): { readonly clientEnd: Duplex; readonly serverEnd: Duplex } {
   const [toServer, toClient] = [new PassThrough(), new PassThrough()]
-  const clientEnd = Duplex.from({ readable: toClient, writable: toServer }).on('error', () => undefined)
-  const serverEnd = Duplex.from({ readable: toServer, writable: toClient }).on('error', () => undefined)
+  const clientEnd = duplexOf({ readable: toClient, writable: toServer }).on('error', () => undefined)
+  const serverEnd = duplexOf({ readable: toServer, writable: toClient }).on('error', () => undefined)
   server.emit('connection', Object.assign(serverEnd, { remoteAddress: '192.0.2.7', remotePort: 40_000 }))
   return { clientEnd, serverEnd }
 }

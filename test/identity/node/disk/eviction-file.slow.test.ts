@@ -10,7 +10,7 @@ import {
   noEvictions,
   viewOf,
 } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isNodeEvicted, withEvictions } from '../../../../packages/identity/src/eviction/eviction-set.ts'
 import { MAX_EVICTION_VIEW_BYTES } from '../../../../packages/identity/src/eviction/view-codec.ts'
@@ -33,10 +33,10 @@ const viewWith = (...evictions: readonly Eviction[]): EvictionView => ({
 const three = viewWith(...[1, 2, 3].map((number) => ofNode(testNodeId(number), NOW)))
 
 describe('encoded eviction views', () => {
-  it('decode to the original view', () => {
+  it('decode to the original view', async () => {
     const evictions = fc.array(fc.tuple(fc.nat(2000), fc.integer({ min: 1, max: 90 })), { maxLength: 200 })
     const instant = fc.integer({ min: 0, max: 2 ** 48 - 1 })
-    fc.assert(
+    await fc.assert(
       fc.property(evictions, instant, instant, (nodes, sequence, validUntil) => {
         const all = nodes.map(([number, hours]) => ({
           ...ofNode(testNodeId(number), NOW),
@@ -62,10 +62,10 @@ describe('encoded eviction views', () => {
     expect(() => decode(new Uint8Array(MAX_EVICTION_VIEW_BYTES + 1))).toThrowCode('EVICTION_FILE_MALFORMED')
   })
 
-  it('are canonical: random bytes with a valid checksum are refused, or encode to the same bytes again', () => {
+  it('are canonical: random bytes with a valid checksum are refused, or encode to the same bytes again', async () => {
     const whole = encode(three)
     const headBytes = 6 + 1 + clusterId.length
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 12, maxLength: 80 }), fc.boolean(), (tail, real) => {
         const body = Uint8Array.of(
           ...whole.subarray(0, headBytes),

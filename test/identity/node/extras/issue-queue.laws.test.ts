@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   type Batch,
@@ -52,8 +52,8 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
 const lengthOf = (shares: readonly Share[]): number => shares.reduce((sum, { from, to }) => sum + to - from, 0)
 
 describe('the queue of an issuer', () => {
-  it('loses no request, hands out none twice, and completes every batch once', () => {
-    fc.assert(
+  it('loses no request, hands out none twice, and completes every batch once', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const queue = createIssueQueue()
         const asked: Asked[] = []
@@ -93,8 +93,8 @@ describe('the queue of an issuer', () => {
     )
   })
 
-  it('hands out requests in the order of their arrival, across batches', () => {
-    fc.assert(
+  it('hands out requests in the order of their arrival, across batches', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 20 })), fc.integer({ min: 1, max: 9 }), (counts, most) => {
         const queue = createIssueQueue()
         const asked = counts.map(ask)

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { connect, createSecureServer, type IncomingHttpHeaders } from 'node:http2'
+import { connect, createSecureServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { clientContextOptions, hotHttp2, hotTls } from '@leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -50,7 +50,7 @@ describe('a host with an HTTP/2 server that handles the stream event', () => {
     const server = createSecureServer(hot.serverOptions())
     onTestFinished(hot.serve(server))
     const asked: IncomingHttpHeaders[] = []
-    server.on('stream', (stream, headers) => {
+    server.on('stream', (stream: ServerHttp2Stream, headers) => {
       asked.push(headers)
       // This careless handler does not check whether the stream has a response already, or whether the client has left.
       stream.respond({ ':status': 200 })

@@ -8,7 +8,7 @@ import {
   parseCsr,
   verifyCsr,
 } from '@leastwise/identity/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { encodeElement, encodeSequence } from '../../../../packages/identity/src/der/writer.ts'
 import { verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
@@ -74,7 +74,7 @@ it('law: TLS can read every accepted certificate, for any content of an extensio
   const pe = [7, 8, 14].map((number) => `1.3.6.1.5.5.7.1.${number}`)
   const types = fc.constantFrom(CRL_POINTS, ALT_NAMES, '2.16.840.1.113730.1.1', ...pe)
   await fc.assert(
-    fc.asyncProperty(types, element(4), fc.boolean(), async (type, inner, wrapped) => {
+    fc.property(types, element(4), fc.boolean(), async (type, inner, wrapped) => {
       const value = wrapped ? encodeSequence(inner) : inner
       const root = await rootWith({ type, value }).catch((error: unknown) => {
         expect(error).toBeInstanceOf(IdentityError)

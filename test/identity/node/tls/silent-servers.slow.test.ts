@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createSecureServer } from 'node:http2'
+import { createSecureServer, type ServerHttp2Stream } from 'node:http2'
 import { createServer as createHttpsServer, request } from 'node:https'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -102,7 +102,7 @@ describe('a server that accepts a connection and never finishes the handshake', 
   it('is disconnected by hotHttp2 as soon as no request waits for it', async () => {
     const identity = hot()
     const server = createSecureServer(identity.serverOptions())
-    server.on('stream', (stream) => {
+    server.on('stream', (stream: ServerHttp2Stream) => {
       stream.respond()
       stream.end('hello')
     })
@@ -126,7 +126,7 @@ describe('a server that accepts a connection and never finishes the handshake', 
     const identity = hot({ handshakeTimeoutMs: 1000 })
     // `serve` must not add a request handler to a server that handles streams, or each request is answered twice.
     const server = createSecureServer(identity.serverOptions())
-    server.on('stream', (stream) => {
+    server.on('stream', (stream: ServerHttp2Stream) => {
       stream.resume().respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true })
       stream.on('wantTrailers', () => {
         stream.sendTrailers({ 'grpc-status': '0' })

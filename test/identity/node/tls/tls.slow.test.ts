@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { connect as connectHttp2, createSecureServer } from 'node:http2'
+import { connect as connectHttp2, createSecureServer, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import { inspect } from 'node:util'
@@ -396,7 +396,7 @@ it('peerOf works on the socket of an HTTP/2 session, also after the server’s i
   const server = createSecureServer(hot.serverOptions())
   hot.serve(server)
   const seen: (string | undefined)[] = []
-  server.on('stream', (stream) => {
+  server.on('stream', (stream: ServerHttp2Stream) => {
     seen.push(peerOf(stream.session!.socket as TLSSocket, trustOf(ours))?.nodeId)
     stream.respond({ ':status': 200 })
     stream.end('ok')

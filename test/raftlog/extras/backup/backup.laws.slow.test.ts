@@ -1,5 +1,5 @@
 import { memoryLog, verifyBackup } from '@leastwise/raftlog/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   type Backup,
@@ -33,7 +33,7 @@ const known = async (): Promise<Backup> => {
 describe('a backup', () => {
   it('law: restores the same entries, snapshot and hard state after any sequence of operations', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(change, { maxLength: 12 }), fc.integer({ min: 1, max: 5000 }), async (changes, cut) => {
+      fc.property(fc.array(change, { maxLength: 12 }), fc.integer({ min: 1, max: 5000 }), async (changes, cut) => {
         const log = await createOn(crashDisk(), { segmentBytes: 500 })
         for (const one of changes) {
           const { lastIndex: index, lastTerm: term } = log
@@ -69,7 +69,7 @@ describe('a backup', () => {
   it('law: is refused with a code if any bytes are changed, removed or inserted', async () => {
     const { bytes } = await known()
     await fc.assert(
-      fc.asyncProperty(fc.nat(bytes.length), fc.nat(40), fc.uint8Array({ maxLength: 40 }), async (at, out, put) => {
+      fc.property(fc.nat(bytes.length), fc.nat(40), fc.uint8Array({ maxLength: 40 }), async (at, out, put) => {
         const changed = joined([bytes.subarray(0, at), put, bytes.subarray(at + out)])
         fc.pre(Buffer.compare(changed, bytes) !== 0)
         expect(await codeOf(verifyBackup(inPieces(changed), { suite, wrapper: backupKey }))).toMatch(
@@ -85,7 +85,7 @@ describe('a backup', () => {
 
   it('law: garbage is refused with a code', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 600 }), async (garbage) => {
+      fc.property(fc.uint8Array({ maxLength: 600 }), async (garbage) => {
         expect(await codeOf(verifyBackup(inPieces(garbage, 7), { suite, wrapper: backupKey }))).toMatch(
           /^BACKUP_(?:MALFORMED|TRUNCATED)$/,
         )

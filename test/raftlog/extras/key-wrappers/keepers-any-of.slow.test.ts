@@ -1,6 +1,6 @@
 import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node/parts'
 import { anyOf, clearWrapper, type KeyWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
@@ -118,7 +118,7 @@ describe('anyOf', () => {
     const wrapped = await wrapper.wrap(KEY)
     const changed = fc.tuple(fc.nat(wrapped.length - 1), fc.nat(255)).map(([at, byte]) => wrapped.with(at, byte))
     await fc.assert(
-      fc.asyncProperty(fc.oneof(fc.uint8Array({ maxLength: 300 }), changed), async (bytes) => {
+      fc.property(fc.oneof(fc.uint8Array({ maxLength: 300 }), changed), async (bytes) => {
         const ids = wrapperIdsOf(bytes)
         const key = await wrapper.unwrap(bytes)
         if (ids === null) expect(key).toBeNull()

@@ -16,7 +16,7 @@ import {
 } from '@bufbuild/protobuf/wkt'
 import { Code, ConnectError, createConnectRouter } from '@connectrpc/connect'
 import { kmsWrapper } from '@leastwise/raftlog/node/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { startPlugIn } from '../../support/keepers-plug-in.ts'
@@ -174,7 +174,7 @@ describe('the messages of a plug-in', () => {
   it('law: ciphertext, key id and annotations come back to the plug-in unchanged', async () => {
     const { methods, wrapper } = await start()
     await fc.assert(
-      fc.asyncProperty(sealed, async ({ ciphertext, keyId, annotations }) => {
+      fc.property(sealed, async ({ ciphertext, keyId, annotations }) => {
         const map = Object.fromEntries(annotations.map(({ key, value }) => [key, value]))
         const answer = { ciphertext, keyId, annotations: map }
         const asked: Plain[] = []

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import type { KeyWrapper } from '@leastwise/raftlog'
 import { allowWeakScryptCost, type PassphraseWrapperOptions, passphraseWrapper } from '@leastwise/raftlog/node/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decodeStretch, isAcceptedCost } from '../../../../packages/raftlog/src/extras/key-wrappers/passphrase-form.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
@@ -66,10 +66,10 @@ describe('a passphrase', () => {
     expect(await weak(MARK).unwrap(wrapped)).toEqual(KEY)
   })
 
-  it('never exceeds the cost bounds for an untrusted header', () => {
+  it('never exceeds the cost bounds for an untrusted header', async () => {
     const head = (logN: number, r: number, p: number): Uint8Array =>
       new Uint8Array([...Buffer.from('LWKP'), 1, logN, r, p, ...new Uint8Array(100)])
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(255), fc.nat(255), fc.nat(255), (logN, r, p) => {
         for (const bounds of ['strong', 'weak'] as const) {
           const cost = decodeStretch(head(logN, r, p), bounds)?.cost

@@ -1,5 +1,5 @@
 import { RaftLogError } from '@leastwise/raftlog/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { HeapUse } from '../../../../packages/raftlog/src/node/app-state/heap-use.ts'
 import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
@@ -34,8 +34,8 @@ describe('a large value', () => {
   const key = fc.constantFrom('a', '1', '$map', '__proto__', '"')
   const value = fc.anything({ values, key, maxDepth: 2, maxKeys: 3, withMap: true, withSet: true })
 
-  it('has the same bytes in pieces as in one text, and at least its measured size', () => {
-    fc.assert(
+  it('has the same bytes in pieces as in one text, and at least its measured size', async () => {
+    await fc.assert(
       fc.property(value, (one) => {
         const whole = encodePlainData({ one, absent: undefined })
         expect(Buffer.compare(encodeLargePlainData({ one, absent: undefined }), whole)).toBe(0)
@@ -45,8 +45,8 @@ describe('a large value', () => {
     )
   })
 
-  it('has an exact text of the measured size, which gives it back', () => {
-    fc.assert(
+  it('has an exact text of the measured size, which gives it back', async () => {
+    await fc.assert(
       fc.property(value, (one) => {
         const encoded = encodeState(one)
         const text = exactTextOf(encoded)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { Secret, type Template } from '@leastwise/secrets/parts'
 import dotenv from 'dotenv'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parse as parseYaml } from 'yaml'
 import { parseTemplate, type TemplateFormat } from '../../../../packages/secrets/src/extras/templates/parse-template.ts'
@@ -25,7 +25,7 @@ const value = fc
 const VALUES = [
   ...AWKWARD.flatMap((one) => [one, `a${one}b`]),
   'Maple42',
-  ...fc.sample(value, { seed: 20, numRuns: 80 }),
+  ...(await fc.sample(value, { seed: 20, numRuns: 80 })),
 ]
 
 const urlForm = (text: string): string =>
@@ -173,7 +173,7 @@ describe('a .env template', () => {
     const piece = fc.constantFrom('{{ p }}', '{{ p }}', '"', "'", '\\', '#', ' ', 'x', '=', ';', '\nB=', '\nC="c"')
     const line = fc.array(piece, { maxLength: 6 }).map((pieces) => `A=${pieces.join('')}\nNEXT=1`)
     await fc.assert(
-      fc.asyncProperty(line, async (text) => {
+      fc.property(line, async (text) => {
         const template = await parseTemplate(text, 'env').catch(() => null)
         if (template === null || template.some((part) => typeof part !== 'string' && part.orShell === true)) return
         for (const odd of ['Q" #\nX=Q', "Q' #\nX=Q"]) {

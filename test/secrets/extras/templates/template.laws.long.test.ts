@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { Secret, SecretsError } from '@leastwise/secrets/parts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import ini from 'ini'
 import { expect, it } from 'vitest'
 import { parse as parseYaml } from 'yaml'
@@ -35,7 +35,7 @@ it('a JSON or YAML template gives the parser the exact value, with or without qu
   const json = '{"a": {{ a }}, "list": ["x{{ b }}y\\\\", {{a}}], "url": "postgres://u:{{ b | url }}@db/x"}'
   const yaml = `# it's a comment with "a quote\na: {{ a }} # and another\nlist: ["x{{ b }}y\\\\", {{a}}]\nurl: "postgres://u:{{ b | url }}@db/x"\nrest: |\n  "\n`
   await fc.assert(
-    fc.asyncProperty(text, text, async (a, b) => {
+    fc.property(text, text, async (a, b) => {
       const wanted = {
         a,
         list: [`x${b}y\\`, a],
@@ -53,7 +53,7 @@ it('a JSON or YAML template gives the parser the exact value, with or without qu
 
 it('an INI template gives the parser the exact value, or refuses the value', async () => {
   await fc.assert(
-    fc.asyncProperty(text, async (a) => {
+    fc.property(text, async (a) => {
       const read = async (line: string): Promise<unknown> => {
         try {
           return ini.parse((await rendered(`; it's "here\n[client]\n${line}\nnext=1`, 'ini', { a })).toString())
@@ -80,7 +80,7 @@ export B="x\${A}{{ b }}y\\"" C='{{ a }}'
 printf '%s|' "$A" "$B" "$C"
 `
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ min: 1, minLength: 1 }), text, async (a, b) => {
+    fc.property(fc.uint8Array({ min: 1, minLength: 1 }), text, async (a, b) => {
       if (b.includes('\0')) {
         await expect(rendered(template, 'shell', { a, b })).rejects.toMatchObject({ code: 'TEMPLATE_VALUE_UNFIT' })
         return
@@ -94,7 +94,7 @@ printf '%s|' "$A" "$B" "$C"
 
 it('a URL template gives the parser the exact value, and the format none writes bytes unchanged', async () => {
   await fc.assert(
-    fc.asyncProperty(text, fc.uint8Array({ minLength: 1 }), async (a, bytes) => {
+    fc.property(text, fc.uint8Array({ minLength: 1 }), async (a, bytes) => {
       const url = new URL((await rendered('postgres://{{ a }}:{{a}}@db:5432/{{ a }}', 'url', { a })).toString())
       expect([url.username, url.password, url.pathname.slice(1)].map(decodeURIComponent)).toEqual([a, a, a])
       expect(url.host).toBe('db:5432')
@@ -107,7 +107,7 @@ it('a URL template gives the parser the exact value, and the format none writes 
 
 it('a JSON template refuses exactly the bytes that Node refuses as invalid UTF-8', async () => {
   const template = await parseTemplate('{{ a }}', 'json')
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.uint8Array({ minLength: 1, maxLength: 6 }),
@@ -181,7 +181,7 @@ it('any template text is refused with a code, or no value can change the structu
       .replaceAll(JSON.stringify(encodeURIComponent(value)).slice(1, -1), 'V')
       .replaceAll(JSON.stringify(value).slice(1, -1), 'V')
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(pieces, { maxLength: 12 }).map((parts) => parts.join('')),
       format,
       async (given, kind) => {

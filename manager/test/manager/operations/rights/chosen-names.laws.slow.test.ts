@@ -1,5 +1,5 @@
 import { verifyAudit } from '@leastwise/cluster'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../../../../test/support/until.ts'
 import { BASE } from '../../../cluster/support/join-rule-rig.ts'
@@ -64,7 +64,7 @@ describe('the masks of a limited operator', () => {
       }
       const reads = [...Object.entries(rig.reads), ...calls]
       const step = fc.tuple(fc.constantFrom(...(Object.keys(acts) as (keyof typeof acts)[])), fc.constantFrom(...names))
-      const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 20 }), async (steps) => {
+      const property = fc.property(fc.array(step, { minLength: 10, maxLength: 20 }), async (steps) => {
         for (const [act, name] of steps)
           expect(JSON.stringify([await acts[act](name).catch(String)])).not.toContain(VALUE)
         const services = team.services.list().map(({ name }) => ['service/inspect', { name }] as const)

@@ -1,5 +1,5 @@
 import { whenAborted } from '@leastwise/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isCollected } from '../../../../../test/support/garbage.ts'
 import { seededRandom } from '../../../../../test/support/seeded-random.ts'
@@ -29,8 +29,8 @@ describe('backoff', () => {
     expect([1, 2, 3, 5, 6, 100].map(computeMaxStatusPollPauseMs)).toEqual([2000, 3000, 5000, 17_000, 30_000, 30_000])
   })
 
-  it('the jitter uses random numbers in [0, 1)', () => {
-    fc.assert(
+  it('the jitter uses random numbers in [0, 1)', async () => {
+    await fc.assert(
       fc.property(fc.integer(), (seed) => {
         const unit = randomFraction(seededRandom(seed))
         expect(unit >= 0 && unit < 1).toBe(true)
@@ -183,8 +183,8 @@ describe('addresses', () => {
     expect(parseManagerAddress(text)).toEqual({ host, port: 2377 })
   })
 
-  it('any string is either parsed or refused with an error code', () => {
-    fc.assert(
+  it('any string is either parsed or refused with an error code', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.string(), fc.webAuthority(), fc.ipV6()), (text) => {
         let read: string | null = null
         try {

@@ -101,7 +101,7 @@ it.each(Object.entries(ANSWERS))(
   "the node's gRPC transport handles %s in the same way as the Connect library",
   async (what, answer) => {
     const server = createServer()
-    server.on('stream', (stream) => {
+    server.on('stream', (stream: ServerHttp2Stream) => {
       stream.on('error', () => undefined).resume()
       answer(stream)
     })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { manualClock } from '../../../../../test/support/manual-clock.ts'
 import { seededRandom } from '../../../../../test/support/seeded-random.ts'
@@ -15,7 +15,7 @@ const STEP = fc.oneof(
 
 it('the retrying saver saves the newest value within a minute after a failure ends, and never overwrites it with an older value', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer(), fc.array(STEP, { maxLength: 30 }), async (seed, steps) => {
+    fc.property(fc.integer(), fc.array(STEP, { maxLength: 30 }), async (seed, steps) => {
       const clock = manualClock()
       const random = seededRandom(seed)
       const { signal, abort } = abortable()

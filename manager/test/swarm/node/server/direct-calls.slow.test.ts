@@ -1,5 +1,11 @@
 import { once } from 'node:events'
-import { type ClientHttp2Session, connect, createServer, type IncomingHttpHeaders } from 'node:http2'
+import {
+  type ClientHttp2Session,
+  connect,
+  createServer,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+} from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import type { ConnectRouter } from '@connectrpc/connect'
 import { IdentityError, type PeerIdentity } from '@leastwise/identity'
@@ -110,7 +116,7 @@ async function serve(wrap: (routes: (router: ConnectRouter) => void) => (router:
   const handle = createCallHandler({ routes: wrap(routes), maxCallMs: 60_000 })
   const shares = createPeerQuotas(64)
   const server = createServer()
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers) => {
     stream.on('error', () => undefined)
     const name = String(headers['x-caller'])
     const peer = Object.hasOwn(CALLERS, name) ? (CALLERS[name] ?? null) : ({ ...member, nodeId: name } as PeerIdentity)
