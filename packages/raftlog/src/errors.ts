@@ -233,3 +233,10 @@ export class RaftLogError extends Error {
     this.rollback = options?.rollback ?? null
   }
 }
+
+export const unsupportedVersion = (what: string, version: number, options?: RaftLogErrorOptions): RaftLogError =>
+  new RaftLogError(
+    'RECORD_UNSUPPORTED_VERSION',
+    `${what} has version ${version}; upgrade Leastwise to read it`,
+    options,
+  )

@@ -1,5 +1,5 @@
 import { byteCursor, concatBytes, equalBytes, shortText, u8, u32, u64 } from '@leastwise/base'
-import { RaftLogError, type RollbackPlace } from '../errors.ts'
+import { RaftLogError, type RollbackPlace, unsupportedVersion } from '../errors.ts'
 import { isLogId, MAX_ID_LENGTH, TAG_BYTES } from '../format/file-header.ts'
 
 /**
@@ -24,21 +24,15 @@ export interface AnchorHead extends RollbackPlace {
   readonly rings: readonly Uint8Array[]
 }
 
-/** The length of a key ring's digest, in bytes. */
-export const RING_DIGEST_BYTES = 32
-/**
- * The maximum number of key ring digests in an {@link AnchorHead}. A head lists the stored ring, and one more for each
- * attempt to replace it whose outcome is unknown.
- */
+const RING_DIGEST_BYTES = 32
+/** A head lists the stored ring, and one more for each attempt to replace it whose outcome is unknown. */
 export const MAX_ANCHORED_RINGS = 4
-/** The maximum value of {@link AnchorHead.count}. */
 export const MAX_ANCHOR_COUNT: bigint = (1n << 63n) - 1n
 
 const MARK = 0x4c574148 // "LWAH"
 const VERSION = 1
 const FIXED_BYTES = 4 + 1 + 4 + 5 * 8 + TAG_BYTES + 1
 const MAX_EPOCH = 0xffffffff
-/** The maximum length of an encoded {@link AnchorHead}: a little over 300 bytes. */
 export const MAX_HEAD_BYTES: number = FIXED_BYTES + MAX_ANCHORED_RINGS * RING_DIGEST_BYTES + 2 * (1 + MAX_ID_LENGTH)
 
 const malformed = (what: string): RaftLogError =>
@@ -62,11 +56,6 @@ const isProper = (head: AnchorHead): boolean =>
 // Specification: anchors
 // - head: `LWAH` ‖ version(1) ‖ epoch(4) ‖ count(8) ‖ segment(8) ‖ bytes(8) ‖ index(8) ‖ term(8) ‖ tag of the last
 //   frame(16) ‖ number of rings(1), 1 to 4 ‖ SHA-256 of each key ring(32) ‖ length(1) cluster id ‖ length(1) log id
-/**
- * Encodes an {@link AnchorHead} as bytes.
- *
- * @throws RangeError if a field is out of range.
- */
 export function encodeAnchorHead(head: AnchorHead): Uint8Array<ArrayBuffer> {
   if (!isProper(head)) throw new RangeError('a field of the head is out of range')
   const { epoch, count, sequence, offset, index, term, tag, rings, clusterId, logId } = head
@@ -75,23 +64,12 @@ export function encodeAnchorHead(head: AnchorHead): Uint8Array<ArrayBuffer> {
   return concatBytes([u32(MARK), u8(VERSION), u32(epoch), ...places, tag, u8(rings.length), ...rings, ...ids])
 }
 
-/**
- * Decodes a result of {@link encodeAnchorHead}.
- *
- * @throws {@link RaftLogError} `ANCHOR_MALFORMED` for other bytes, `RECORD_UNSUPPORTED_VERSION` for a later format
- *   version.
- */
 export function decodeAnchorHead(bytes: Uint8Array): AnchorHead {
   if (bytes.length > MAX_HEAD_BYTES) throw malformed(`has ${bytes.length} bytes, which exceeds the limit`)
   const cursor = byteCursor(bytes, () => malformed('ends too early'))
   if (cursor.u32() !== MARK) throw malformed('does not begin with its magic bytes')
   const version = cursor.u8()
-  if (version !== VERSION) {
-    throw new RaftLogError(
-      'RECORD_UNSUPPORTED_VERSION',
-      `the rollback anchor record has version ${version}; upgrade Leastwise to read it`,
-    )
-  }
+  if (version !== VERSION) throw unsupportedVersion('the rollback anchor record', version)
   const epoch = cursor.u32()
   const counts = { count: cursor.u64(), sequence: cursor.u64(), offset: Number(cursor.u64()) }
   const position = { index: cursor.u64(), term: cursor.u64() }
@@ -106,7 +84,6 @@ export function decodeAnchorHead(bytes: Uint8Array): AnchorHead {
   return head
 }
 
-/** Whether two heads are equal in every field, or are both null. */
 export function isSameHead(one: AnchorHead | null, other: AnchorHead | null): boolean {
   if (one === null || other === null) return one === other
   return equalBytes(encodeAnchorHead(one), encodeAnchorHead(other))

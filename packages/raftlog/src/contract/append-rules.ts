@@ -14,14 +14,11 @@ import { RaftLogError } from '../errors.ts'
 import { isLogId } from '../format/file-header.ts'
 import type { HardState } from '../format/hard-state.ts'
 
-/** Checks that the entries of one append fit into a frame. Every implementation of the log uses these limits. */
+/** Checks that the entries of one append fit into a frame. */
 export function checkEntries(entries: readonly Uint8Array[]): void {
-  if (!Array.isArray(entries) || !entries.every(isBytes)) {
-    throw new TypeError('entries must be an array of Uint8Array')
-  }
-  if (entries.length === 0 || entries.length > MAX_FRAME_ENTRIES) {
+  if (!Array.isArray(entries) || !entries.every(isBytes)) throw new TypeError('entries must be an array of Uint8Array')
+  if (entries.length === 0 || entries.length > MAX_FRAME_ENTRIES)
     throw new RangeError(`an append takes 1 to ${MAX_FRAME_ENTRIES} entries, got ${entries.length}`)
-  }
   let totalBytes = 0
   for (const data of entries) totalBytes += data.length
   if (totalBytes > MAX_ENTRY_BYTES) {
@@ -32,26 +29,21 @@ export function checkEntries(entries: readonly Uint8Array[]): void {
   }
 }
 
-/** Checks that a term is in range, and not lower than that of the previous entry. */
 export function checkTerm(term: bigint, previousTerm: bigint): void {
   if (typeof term !== 'bigint') throw new TypeError('term must be a bigint')
   if (term < 1n || term > MAX_INDEX || term < previousTerm)
     throw new RangeError('term must be at least 1 and never decrease')
 }
 
-/** Checks that a snapshot covers only durable entries, has at least the index `minIndex`, and is not too large. */
 export function checkSnapshot(snapshot: Snapshot, minIndex: bigint, lastIndex: bigint, lastTerm: bigint): void {
   if (!isBytes(snapshot.data)) throw new TypeError('snapshot data must be a Uint8Array')
-  if (typeof snapshot.index !== 'bigint' || typeof snapshot.term !== 'bigint') {
+  if (typeof snapshot.index !== 'bigint' || typeof snapshot.term !== 'bigint')
     throw new TypeError('snapshot index and term must be bigint')
-  }
-  if (snapshot.index < 1n || snapshot.index < minIndex || snapshot.index > lastIndex) {
-    throw new RangeError(`snapshot index must be between ${String(minIndex)} and ${String(lastIndex)}`)
-  }
+  if (snapshot.index < 1n || snapshot.index < minIndex || snapshot.index > lastIndex)
+    throw new RangeError(`snapshot index must be between ${minIndex} and ${lastIndex}`)
   if (snapshot.term < 1n || snapshot.term > lastTerm) throw new RangeError('snapshot term must match a term of the log')
-  if (snapshot.data.length > MAX_SNAPSHOT_BYTES) {
+  if (snapshot.data.length > MAX_SNAPSHOT_BYTES)
     throw new RangeError(`snapshot must have at most ${MAX_SNAPSHOT_BYTES} bytes, got ${snapshot.data.length}`)
-  }
 }
 
 /**
@@ -88,9 +80,8 @@ export function settledIndex(last: Position, state: HardState | null, snapshot: 
 export function checkAt(at: bigint, { snapshot, commit, last }: AppendBounds): void {
   if (typeof at !== 'bigint') throw new TypeError('at must be a bigint')
   const lastSettledIndex = higherOf(snapshot, commit)
-  if (at <= lastSettledIndex || at > last + 1n) {
-    throw new RangeError(`an append must begin between ${String(lastSettledIndex + 1n)} and ${String(last + 1n)}`)
-  }
+  if (at <= lastSettledIndex || at > last + 1n)
+    throw new RangeError(`an append must begin between ${lastSettledIndex + 1n} and ${last + 1n}`)
 }
 
 /** Checks that a truncation from the index `from` on drops no entry that is committed or in a snapshot. */
@@ -99,11 +90,10 @@ export function checkTruncation(from: bigint, { snapshot, commit }: Omit<AppendB
   const lastSettledIndex = higherOf(snapshot, commit)
   if (from <= lastSettledIndex)
     throw new RangeError(
-      `entries up to ${String(lastSettledIndex)} are committed; truncate from ${String(lastSettledIndex + 1n)} or later`,
+      `entries up to ${lastSettledIndex} are committed; truncate from ${lastSettledIndex + 1n} or later`,
     )
 }
 
-/** Checks that a hard state lowers no term or commit index, changes no vote, and commits no index after `last`. */
 export function checkState(state: HardState, previousState: HardState | null, last: bigint): void {
   const { term, vote, commit } = state
   if (typeof term !== 'bigint' || typeof commit !== 'bigint') throw new TypeError('term and commit must be bigint')
@@ -111,13 +101,10 @@ export function checkState(state: HardState, previousState: HardState | null, la
   if (vote !== null && !isLogId(vote)) throw new RangeError('vote must be 1 to 64 visible ASCII characters, or null')
   if (term < (previousState?.term ?? 0n) || term > MAX_INDEX)
     throw new RangeError('term of the hard state must never decrease')
-  if (commit < (previousState?.commit ?? 0n) || commit > last) {
+  if (commit < (previousState?.commit ?? 0n) || commit > last)
     throw new RangeError('commit must never decrease, or exceed the last index of the log')
-  }
   const hasVotedInTerm = term === previousState?.term && previousState.vote !== null
-  if (hasVotedInTerm && vote !== previousState.vote) {
-    throw new RangeError('vote must not change within a term')
-  }
+  if (hasVotedInTerm && vote !== previousState.vote) throw new RangeError('vote must not change within a term')
 }
 
 /** Checks that a snapshot from another node is newer than the local snapshot, and covers all committed entries. */
@@ -126,7 +113,6 @@ export function checkInstalled(snapshot: Snapshot, localSnapshotIndex: bigint, c
   if (snapshot.index < commit) throw new RangeError('an installed snapshot must include all committed entries')
 }
 
-/** Throws a `TypeError` if the index is not a bigint. */
 export function checkIndex(index: bigint): void {
   if (typeof index !== 'bigint') throw new TypeError('index must be a bigint')
 }
@@ -139,7 +125,6 @@ export function toLastIndex(to: bigint | number): bigint {
   return index
 }
 
-/** Throws `LOG_GAP` if a read would start at an entry that compaction has removed. */
 export function checkFrom(from: bigint, firstIndex: bigint): void {
   if (typeof from !== 'bigint') throw new TypeError('from must be a bigint')
   if (from < firstIndex)
@@ -149,12 +134,10 @@ export function checkFrom(from: bigint, firstIndex: bigint): void {
     )
 }
 
-/** Checks that a compaction removes only entries that the newest snapshot covers. */
 export function checkCompaction(upTo: bigint, snapshotIndex: bigint): void {
   if (typeof upTo !== 'bigint') throw new TypeError('upTo must be a bigint')
   if (upTo > snapshotIndex)
     throw new RangeError('only what the newest snapshot covers can be compacted; call saveSnapshot first')
 }
 
-/** Creates the `LOG_CLOSED` error for a call on a closed log. */
 export const closedLog = (): RaftLogError => new RaftLogError('LOG_CLOSED', 'the log is closed; open it again')

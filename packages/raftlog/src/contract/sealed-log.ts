@@ -1,5 +1,9 @@
+// The contract of a log. Each implementation reads its options here, and checks its writes with `append-rules.ts`.
+
+import { ANYTHING, copyArgument, FUNCTION, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
 import type { Entry, Position, Snapshot } from '../entry.ts'
 import type { HardState } from '../format/hard-state.ts'
+import { BIGINT, SIGNAL } from '../port-rules.ts'
 import type { KeyWrapper } from '../ports.ts'
 
 /** The result of an append: the indices of its first and its last entry. */
@@ -223,3 +227,24 @@ export interface SealedLog extends AsyncDisposable {
   /** Waits for pending appends, closes the files and releases the directory's lock. Further calls do nothing. */
   readonly close: () => Promise<void>
 }
+
+const APPEND_OPTIONS: Rules<AppendOptions> = {
+  term: optional(BIGINT),
+  at: optional(BIGINT),
+  state: optional(OBJECT),
+  signal: SIGNAL,
+}
+/** `to` may also be a number, such as `Infinity`. `toLastIndex` checks it. */
+const ENTRY_RANGE: Rules<EntryRange> = { from: optional(BIGINT), to: ANYTHING, signal: SIGNAL }
+const ROTATION_OPTIONS: Rules<RotationOptions> = { snapshot: FUNCTION, signal: SIGNAL }
+
+export const readAppendOptions = (options: AppendOptions = {}): AppendOptions =>
+  readOptions('log.append', options, APPEND_OPTIONS)
+
+export const readInstallOptions = (options: Pick<AppendOptions, 'state'> = {}): Pick<AppendOptions, 'state'> =>
+  readOptions('log.installSnapshot', options, { state: APPEND_OPTIONS.state })
+
+export const readEntryRange = (range: EntryRange = {}): EntryRange => readOptions('log.entries', range, ENTRY_RANGE)
+
+export const readRotationOptions = (call: string, options: RotationOptions): RotationOptions =>
+  readOptions(call, copyArgument(options), ROTATION_OPTIONS)

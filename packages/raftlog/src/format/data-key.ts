@@ -1,13 +1,11 @@
-// The data key encrypts no file itself. Each file has a derived key, so its frames open in no other file or log.
+// The data key (DEK) encrypts no file itself. Each file has a derived key, so its frames open in no other file or log.
 
 import { concatBytes, shortText, toBytes, u8, u64 } from '@leastwise/base'
 import type { CipherSuite, RandomSource } from '../ports.ts'
 
-/** The length in bytes of a data key (DEK), the key that encrypts a log. */
 export const DEK_BYTES = 32
-/** The length of a data key's id, in bytes. */
 export const KEY_ID_BYTES = 16
-/** The length in bytes of each file's random salt. With 256 bits, no two files under one data key get the same key. */
+/** With 256 random bits, no two files under one data key get the same key. */
 export const SALT_BYTES = 32
 
 const text = new TextEncoder()
@@ -23,7 +21,6 @@ export interface FileKeyContext {
   readonly salt: Uint8Array
 }
 
-/** Generates a random data key (DEK) for encrypting a log. */
 export const createDek = (random: RandomSource): Uint8Array<ArrayBuffer> => random.bytes(DEK_BYTES)
 
 // Specification: keys of a log
@@ -37,12 +34,11 @@ export const createDek = (random: RandomSource): Uint8Array<ArrayBuffer> => rand
 //   SHA-256 (associated data(96) ‖ SHA-256 of the plain body(32) ‖ nonce key(32))
 // - nonce key: 32 zeros, encrypted under the file key with a nonce of 12 bytes `ff`
 // - nonce of a frame in versions 1 and 2: not in the file: zero(4) ‖ number of the frame, from 1 (8)
-/** Returns the public id of a data key (DEK). The id is derived from the key, so it cannot be given to another key. */
+/** The id is public. It is derived from the key, so it cannot be given to another key. */
 export function dekId(dek: Uint8Array, suite: CipherSuite): Uint8Array<ArrayBuffer> {
   return suite.hkdf(toBytes('a data key', dek), new Uint8Array(0), KEY_ID_INFO, KEY_ID_BYTES)
 }
 
-/** Derives the key of one file from the data key. It differs for each cluster, log, file kind, sequence and salt. */
 export function deriveFileKey(dek: Uint8Array, at: FileKeyContext, suite: CipherSuite): Uint8Array<ArrayBuffer> {
   const info = [FILE_KEY_INFO, u8(at.kind), u64(at.sequence), shortText(at.clusterId), shortText(at.logId)]
   return suite.hkdf(dek, at.salt, concatBytes(info), DEK_BYTES)

@@ -16,14 +16,13 @@ export interface HardState {
 }
 
 const FIXED_BYTES = 17
-/** The maximum length of an encoded hard state, in bytes. */
 export const MAX_STATE_BYTES: number = FIXED_BYTES + MAX_ID_LENGTH
 
 /** Encodes a hard state as term(8) ‖ commit(8) ‖ length(1) ‖ vote. A null vote has the length 0. */
 export const encodeHardState = ({ term, vote, commit }: HardState): Uint8Array<ArrayBuffer> =>
   concatBytes([u64(term), u64(commit), shortText(vote ?? '')])
 
-/** Decodes a result of {@link encodeHardState}. Returns null for other bytes. */
+/** Returns null for other bytes. */
 export function decodeHardState(bytes: Uint8Array): HardState | null {
   if (bytes.length < FIXED_BYTES || bytes.length !== FIXED_BYTES + (bytes[FIXED_BYTES - 1] ?? 0)) return null
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)

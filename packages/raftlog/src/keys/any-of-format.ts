@@ -4,10 +4,7 @@ import { concatBytes, readFields, shortText, u8, u16, u32 } from '@leastwise/bas
 import { RaftLogError } from '../errors.ts'
 import { isWrapperId, MAX_WRAPPED_BYTES } from './keyring.ts'
 
-/**
- * The maximum number of key wrappers that `anyOf` combines. It is enough for a few people, a service and a
- * machine. For more people, split an unlock key into shares.
- */
+/** It is enough for a few people, a service and a machine. For more people, split an unlock key into shares. */
 export const MAX_WRAPPERS = 8
 
 const MARK = 0x4c574b41 // "LWKA"
@@ -36,7 +33,7 @@ export function encodeWrappings(wrappings: readonly Wrapping[]): Uint8Array<Arra
   return bytes
 }
 
-/** Decodes a result of {@link encodeWrappings}. Returns null for other bytes. */
+/** Returns null for other bytes. */
 export function decodeWrappings(bytes: Uint8Array): readonly Wrapping[] | null {
   if (bytes.length > MAX_WRAPPED_BYTES) return null
   return readFields(bytes, (cursor) => {

@@ -1,7 +1,15 @@
 import { concatBytes, formatHex, ownWrapper } from '@leastwise/base'
 import type { KeyWrapper, RandomSource } from '../ports.ts'
-import { checkUnlockKey, UNLOCK_KEY_BYTES, unlockKeyId } from './key-wrapper.ts'
-import { type Hash512, keyOfSalt, openSalted, SALTED_MARK, WRAPPER_SALT_BYTES } from './salted-box.ts'
+import {
+  checkUnlockKey,
+  type Hash512,
+  keyOfSalt,
+  openSalted,
+  SALTED_MARK,
+  UNLOCK_KEY_BYTES,
+  unlockKeyId,
+  WRAPPER_SALT_BYTES,
+} from './key-wrapper.ts'
 import { BOX_NONCE_BYTES, hash512, openBox, sealBox } from './secretbox.ts'
 
 /** A key wrapper for an unlock key that still works after the unlock key is wiped. See {@link derivedKeyWrapper}. */

@@ -1,15 +1,15 @@
+// NaCl's secretbox, which is XSalsa20-Poly1305, and its hash, which is SHA-512.
+
 import nacl from 'tweetnacl'
 
-/** The length of a secretbox nonce, in bytes. */
 export const BOX_NONCE_BYTES = 24
-/** The number of bytes that a secretbox adds to its content: the Poly1305 tag. */
+/** The Poly1305 tag. */
 export const BOX_OVERHEAD_BYTES = 16
 
-/** Encrypts with NaCl secretbox (XSalsa20-Poly1305). */
 export const sealBox = (plain: Uint8Array, nonce: Uint8Array, key: Uint8Array): Uint8Array<ArrayBuffer> =>
   new Uint8Array(nacl.secretbox(plain, nonce, key))
 
-/** Decrypts a NaCl secretbox. Returns null if the key is wrong or the box is damaged. */
+/** Returns null if the key is wrong or the box is damaged. */
 export function openBox(box: Uint8Array, nonce: Uint8Array, key: Uint8Array): Uint8Array<ArrayBuffer> | null {
   const plain = nacl.secretbox.open(box, nonce, key)
   if (plain === null) return null
@@ -18,5 +18,4 @@ export function openBox(box: Uint8Array, nonce: Uint8Array, key: Uint8Array): Ui
   return copy
 }
 
-/** Returns the SHA-512 digest of `data`. */
 export const hash512 = (data: Uint8Array): Uint8Array<ArrayBuffer> => nacl.hash(data) as Uint8Array<ArrayBuffer>

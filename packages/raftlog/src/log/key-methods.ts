@@ -1,7 +1,6 @@
 import { isThenable } from '@leastwise/base'
 import { checkSnapshot } from '../contract/append-rules.ts'
-import { readRotationOptions } from '../contract/method-options.ts'
-import type { RotationOptions, SealedLog } from '../contract/sealed-log.ts'
+import { type RotationOptions, readRotationOptions, type SealedLog } from '../contract/sealed-log.ts'
 import type { Snapshot } from '../entry.ts'
 import { readNewest } from '../files/snapshot-file.ts'
 import { checkLock, isClear } from '../keys/key-wrapper.ts'

@@ -1,6 +1,5 @@
 import { checkFrom, checkIndex, toLastIndex } from '../contract/append-rules.ts'
-import { readEntryRange } from '../contract/method-options.ts'
-import type { EntryRange, SealedLog } from '../contract/sealed-log.ts'
+import { type EntryRange, readEntryRange, type SealedLog } from '../contract/sealed-log.ts'
 import type { Entry, Position } from '../entry.ts'
 import type { Segments } from '../files/segments.ts'
 import { flatten } from './flatten.ts'

@@ -10,8 +10,7 @@ import {
   checkTerm,
   checkTruncation,
 } from '../contract/append-rules.ts'
-import { readAppendOptions, readInstallOptions } from '../contract/method-options.ts'
-import type { SealedLog } from '../contract/sealed-log.ts'
+import { readAppendOptions, readInstallOptions, type SealedLog } from '../contract/sealed-log.ts'
 import type { Snapshot } from '../entry.ts'
 import type { Queued } from '../files/commit-loop.ts'
 import type { HardState } from '../format/hard-state.ts'

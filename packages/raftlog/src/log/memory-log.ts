@@ -16,12 +16,13 @@ import {
   withTrueTerm,
 } from '../contract/append-rules.ts'
 import {
+  type EntryRange,
   readAppendOptions,
   readEntryRange,
   readInstallOptions,
   readRotationOptions,
-} from '../contract/method-options.ts'
-import type { EntryRange, SealedLog } from '../contract/sealed-log.ts'
+  type SealedLog,
+} from '../contract/sealed-log.ts'
 import type { Entry, Snapshot } from '../entry.ts'
 import type { HardState } from '../format/hard-state.ts'
 import { flatten } from './flatten.ts'
@@ -61,29 +62,36 @@ export function memoryLog(): SealedLog {
   let state: HardState | null = null
   // The position of the last entry that was removed by compaction or by an installed snapshot.
   let dropped = { index: 0n, term: 0n }
-  let closed = false
-  const check = (): void => {
-    if (closed) throw closedLog()
+  let isClosed = false
+  const checkOpen = (): void => {
+    if (isClosed) throw closedLog()
   }
+  /** Makes an asynchronous method of a step that takes effect at once. */
+  const method =
+    <Args extends unknown[], Result>(step: (...args: Args) => Result) =>
+    async (...args: Args): Promise<Result> => {
+      checkOpen()
+      return await Promise.resolve(step(...args))
+    }
   const last = () => entries.at(-1) ?? dropped
   const close = (): Promise<void> => {
-    closed = true
+    isClosed = true
     return Promise.resolve()
   }
-  const at = (index: bigint): Entry | undefined => entries[Number(index - dropped.index) - 1]
-  const keep = (snapshot: Snapshot, least: bigint): void => {
-    checkSnapshot(snapshot, least, last().index, last().term)
-    newest = withOwnBytes(withTrueTerm(snapshot, (at(snapshot.index) ?? dropped).term))
+  const entryAt = (index: bigint): Entry | undefined => entries[Number(index - dropped.index) - 1]
+  const keepSnapshot = (snapshot: Snapshot, minIndex: bigint): void => {
+    checkSnapshot(snapshot, minIndex, last().index, last().term)
+    newest = withOwnBytes(withTrueTerm(snapshot, (entryAt(snapshot.index) ?? dropped).term))
   }
   const compact = (upTo: bigint): void => {
     checkCompaction(upTo, newest?.index ?? 0n)
-    const end = at(upTo)
+    const end = entryAt(upTo)
     if (end === undefined) return
     entries = entries.slice(Number(upTo - dropped.index))
     dropped = { index: end.index, term: end.term }
   }
   const rotate: SealedLog['rotateDek'] = async (options) => {
-    check()
+    checkOpen()
     const { snapshot, signal } = readRotationOptions('log.rotateDek', options)
     signal?.throwIfAborted()
     const end = last().index
@@ -91,11 +99,11 @@ export function memoryLog(): SealedLog {
     if (atLeast === 0n) return
     const given = snapshot(atLeast)
     const made = isThenable(given) ? await given : given
-    keep(made, atLeast)
+    keepSnapshot(made, atLeast)
     compact(made.index < end ? made.index : end)
   }
   const batches = (range?: EntryRange): AsyncGenerator<readonly [Entry], void, void> => {
-    check()
+    checkOpen()
     const { from = dropped.index + 1n, to, signal } = readEntryRange(range)
     checkFrom(from, dropped.index + 1n)
     return read([...entries], from, to === undefined ? last().index : toLastIndex(to), signal)
@@ -118,8 +126,7 @@ export function memoryLog(): SealedLog {
     },
     rotating: false,
     repair: null,
-    append: async (added, options) => {
-      check()
+    append: method((added, options) => {
       const { term, at: wanted, state: sent, signal } = readAppendOptions(options)
       signal?.throwIfAborted()
       checkEntries(added)
@@ -127,25 +134,21 @@ export function memoryLog(): SealedLog {
       const first = wanted ?? index + 1n
       checkAt(first, { snapshot: newest?.index ?? 0n, commit: state?.commit ?? 0n, last: index })
       const chosen = term ?? (lastTerm === 0n ? 1n : lastTerm)
-      checkTerm(chosen, (at(first - 1n) ?? dropped).term)
+      checkTerm(chosen, (entryAt(first - 1n) ?? dropped).term)
       if (sent !== undefined) checkState(sent, state, first + BigInt(added.length) - 1n)
       state = copyState(sent) ?? state
       entries = entries.slice(0, Number(first - dropped.index) - 1)
       for (const data of added) entries.push({ index: last().index + 1n, term: chosen, data: new Uint8Array(data) })
-      return await Promise.resolve({ first, last: last().index })
-    },
-    saveState: async (next) => {
-      check()
+      return { first, last: last().index }
+    }),
+    saveState: method((next) => {
       checkState(next, state, last().index)
       state = copyState(next)
-      await Promise.resolve()
-    },
-    truncate: async (from) => {
-      check()
+    }),
+    truncate: method((from) => {
       checkTruncation(from, { snapshot: newest?.index ?? 0n, commit: state?.commit ?? 0n })
       entries = entries.filter(({ index }) => index < from)
-      await Promise.resolve()
-    },
+    }),
     batches,
     entries: (range) => flatten(batches(range)),
     entry: async (index) => {
@@ -155,21 +158,16 @@ export function memoryLog(): SealedLog {
     },
     termAt: async (index) => {
       checkIndex(index)
-      check()
+      checkOpen()
       await Promise.resolve()
       if (index > last().index) return null
       if (index === newest?.index) return newest.term
       if (index === dropped.index) return dropped.term
       checkFrom(index, dropped.index + 1n)
-      return at(index)?.term ?? null
+      return entryAt(index)?.term ?? null
     },
-    saveSnapshot: async (snapshot) => {
-      check()
-      keep(snapshot, newest?.index ?? 1n)
-      await Promise.resolve()
-    },
-    installSnapshot: async (snapshot, options) => {
-      check()
+    saveSnapshot: method((snapshot) => keepSnapshot(snapshot, newest?.index ?? 1n)),
+    installSnapshot: method((snapshot, options) => {
       const { state: sent } = readInstallOptions(options)
       checkInstalled(snapshot, newest?.index ?? 0n, state?.commit ?? 0n)
       if (sent !== undefined) checkState(sent, state, snapshot.index)
@@ -177,22 +175,11 @@ export function memoryLog(): SealedLog {
       newest = withOwnBytes(snapshot)
       entries = []
       dropped = { index: snapshot.index, term: snapshot.term }
-      await Promise.resolve()
-    },
-    loadSnapshot: async () => {
-      check()
-      return await Promise.resolve(newest === null ? null : withOwnBytes(newest))
-    },
-    compact: async (upTo) => {
-      check()
-      compact(upTo)
-      await Promise.resolve()
-    },
+    }),
+    loadSnapshot: method(() => (newest === null ? null : withOwnBytes(newest))),
+    compact: method(compact),
     rotateDek: rotate,
-    rewrap: async () => {
-      check()
-      await Promise.resolve()
-    },
+    rewrap: method(() => undefined),
     lock: async (_wrapper, options) => await rotate(options),
     close,
     [Symbol.asyncDispose]: close,

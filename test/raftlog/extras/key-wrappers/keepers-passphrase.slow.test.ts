@@ -3,7 +3,7 @@ import type { KeyWrapper } from '@leastwise/raftlog'
 import { allowWeakScryptCost, type PassphraseWrapperOptions, passphraseWrapper } from '@leastwise/raftlog/node/parts'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decodeStretch, isAcceptedCost } from '../../../../packages/raftlog/src/extras/key-wrappers/passphrase-form.ts'
+import { decodeStretch, isAcceptedCost } from '../../../../packages/raftlog/src/node/extras/key-wrappers/passphrase.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 
 const MARK = 'marked-passphrase'

@@ -22,7 +22,7 @@ import { ownWrapper } from '../../../../packages/base/src/copies/unwrapped-keys.
 import { encodeUnlockKey } from '../../../../packages/base/src/text/unlock-key-text.ts'
 import { labelledHash } from '../../../../packages/raftlog/src/extras/key-wrappers/labelled-hash.ts'
 import { parseShare } from '../../../../packages/raftlog/src/extras/key-wrappers/share-text.ts'
-import { keyOfSalt, SALTED_MARK, WRAPPER_SALT_BYTES } from '../../../../packages/raftlog/src/keys/salted-box.ts'
+import { keyOfSalt, SALTED_MARK, WRAPPER_SALT_BYTES } from '../../../../packages/raftlog/src/keys/key-wrapper.ts'
 import { hash512 } from '../../../../packages/raftlog/src/keys/secretbox.ts'
 import { createUnlockKeys } from '../../../../packages/raftlog/src/node/keys/unlock-keys.ts'
 import { requires } from '../../../support/probes.ts'

@@ -1,7 +1,8 @@
 import { byteCursor, concatBytes, shortText, u8, u32, u64 } from '@leastwise/base'
 import { MAX_INDEX, type Position } from '../../entry.ts'
-import { RaftLogError } from '../../errors.ts'
+import { RaftLogError, unsupportedVersion } from '../../errors.ts'
 import { isLogId } from '../../format/file-header.ts'
+import { isWrapperId } from '../../keys/keyring.ts'
 import type { CipherSuite } from '../../ports.ts'
 
 /** The unencrypted header of a backup. It can be read without the backup's key, but only that key authenticates it. */
@@ -23,30 +24,27 @@ export interface BackupHeader {
   readonly wrappedKey: Uint8Array
 }
 
-/** The version of the backup format. This release writes and reads only this version. */
 export const BACKUP_VERSION = 1
-/** The length of a backup's id, in bytes. */
 export const BACKUP_ID_BYTES = 16
-/** The maximum size of a backup's wrapped key, in bytes. It is enough for dozens of post-quantum age recipients. */
-export const MAX_BACKUP_KEY_BYTES: number = 64 * 1024
-/** The size of the first fields of a backup's header: magic number, version and header length. */
+/** The magic number, the version and the length of the header. */
 export const HEADER_START_BYTES = 9
+/** It is enough for dozens of post-quantum age recipients. */
+const MAX_WRAPPED_KEY_BYTES = 64 * 1024
 
 const MARK = 0x4c57424b // "LWBK"
 const FIXED_BYTES = HEADER_START_BYTES + BACKUP_ID_BYTES + 5 * 8 + 3 + 4 + 4
-const MAX_HEADER_BYTES = FIXED_BYTES + 64 + 64 + 128 + MAX_BACKUP_KEY_BYTES
-const WRAPPER_ID = /^[\x21-\x7e]{1,128}$/
+const MAX_HEADER_BYTES = FIXED_BYTES + 64 + 64 + 128 + MAX_WRAPPED_KEY_BYTES
 const NOWHERE: Position = { index: 0n, term: 0n }
 
-const malformed = (what: string): RaftLogError =>
-  new RaftLogError('BACKUP_MALFORMED', `the backup header ${what}; use another backup`)
+export const malformed = (what: string): RaftLogError =>
+  new RaftLogError('BACKUP_MALFORMED', `the backup ${what}; use another backup`)
 
 const isProper = ({ last, snapshot, madeAt, ...header }: BackupHeader): boolean => {
   const { index, term } = snapshot ?? NOWHERE
   return (
     isLogId(header.clusterId) &&
     isLogId(header.logId) &&
-    WRAPPER_ID.test(header.wrapperId) &&
+    isWrapperId(header.wrapperId) &&
     Number.isSafeInteger(madeAt) &&
     madeAt >= 0 &&
     [last.index, last.term].every((value) => value >= 0n && value <= MAX_INDEX) &&
@@ -56,7 +54,7 @@ const isProper = ({ last, snapshot, madeAt, ...header }: BackupHeader): boolean 
     (last.index === 0n) === (last.term === 0n) &&
     header.backupId.length === BACKUP_ID_BYTES &&
     header.wrappedKey.length >= 1 &&
-    header.wrappedKey.length <= MAX_BACKUP_KEY_BYTES
+    header.wrappedKey.length <= MAX_WRAPPED_KEY_BYTES
   )
 }
 
@@ -64,11 +62,6 @@ const isProper = ({ last, snapshot, madeAt, ...header }: BackupHeader): boolean 
 // - header: `LWBK` ‖ version(1) ‖ length of the header(4) ‖ backup id(16) ‖ made at, epoch ms(8) ‖ last index(8) ‖ last
 //   term(8) ‖ snapshot index(8) ‖ snapshot term(8) ‖ length(1) cluster id ‖ length(1) log id ‖ length(1) wrapper id ‖
 //   length(4) wrapped key ‖ CRC-32 of all before(4)
-/**
- * Encodes the header of a backup.
- *
- * @throws RangeError if a field is out of range.
- */
 export function encodeBackupHeader(header: BackupHeader, suite: CipherSuite): Uint8Array<ArrayBuffer> {
   if (header.version !== BACKUP_VERSION || !isProper(header))
     throw new RangeError('a field of the header is out of range')
@@ -81,39 +74,23 @@ export function encodeBackupHeader(header: BackupHeader, suite: CipherSuite): Ui
   return concatBytes([checked, u32(suite.crc32(checked))])
 }
 
-/**
- * Returns the length of a backup's header, given its first {@link HEADER_START_BYTES} bytes.
- *
- * @throws {@link RaftLogError} `BACKUP_MALFORMED`, `BACKUP_TRUNCATED`, or `RECORD_UNSUPPORTED_VERSION` for a later
- *   version.
- */
+/** Returns the length of a header, given its first {@link HEADER_START_BYTES} bytes. */
 export function headerLength(start: Uint8Array): number {
   const cursor = byteCursor(
     start,
     () => new RaftLogError('BACKUP_TRUNCATED', 'the backup ends in its header; use another backup'),
   )
-  if (cursor.u32() !== MARK) throw malformed('does not begin with its magic bytes')
+  if (cursor.u32() !== MARK) throw malformed('header does not begin with its magic bytes')
   const version = cursor.u8()
-  if (version !== BACKUP_VERSION) {
-    throw new RaftLogError(
-      'RECORD_UNSUPPORTED_VERSION',
-      `the backup has version ${version}; upgrade Leastwise to read it`,
-    )
-  }
+  if (version !== BACKUP_VERSION) throw unsupportedVersion('the backup', version)
   const length = cursor.u32()
-  if (length < FIXED_BYTES || length > MAX_HEADER_BYTES) throw malformed('states an impossible length')
+  if (length < FIXED_BYTES || length > MAX_HEADER_BYTES) throw malformed('header states an impossible length')
   return length
 }
 
-/**
- * Decodes a result of {@link encodeBackupHeader}.
- *
- * @throws {@link RaftLogError} `BACKUP_MALFORMED`, `BACKUP_TRUNCATED`, or `RECORD_UNSUPPORTED_VERSION` for a later
- *   version.
- */
 export function decodeBackupHeader(bytes: Uint8Array, suite: CipherSuite): BackupHeader {
   const length = headerLength(bytes)
-  const cursor = byteCursor(bytes, () => malformed('ends too early'))
+  const cursor = byteCursor(bytes, () => malformed('header ends too early'))
   cursor.bytes(HEADER_START_BYTES)
   const backupId = cursor.bytes(BACKUP_ID_BYTES)
   const madeAt = Number(cursor.u64())
@@ -122,18 +99,10 @@ export function decodeBackupHeader(bytes: Uint8Array, suite: CipherSuite): Backu
   const ids = { clusterId: cursor.text(), logId: cursor.text(), wrapperId: cursor.text() }
   const wrappedKey = cursor.bytes(cursor.u32())
   const covered = cursor.offset()
-  if (cursor.u32() !== suite.crc32(bytes.subarray(0, covered))) throw malformed('does not match its checksum')
-  if (cursor.remaining() !== 0 || cursor.offset() !== length) throw malformed('states a wrong length')
-  const isNowhere = from.index === 0n && from.term === 0n
-  const header: BackupHeader = {
-    version: BACKUP_VERSION,
-    backupId,
-    madeAt,
-    last,
-    snapshot: isNowhere ? null : from,
-    ...ids,
-    wrappedKey,
-  }
-  if (!isProper(header)) throw malformed('has an invalid field')
+  if (cursor.u32() !== suite.crc32(bytes.subarray(0, covered))) throw malformed('header does not match its checksum')
+  if (cursor.remaining() !== 0 || cursor.offset() !== length) throw malformed('header states a wrong length')
+  const snapshot = from.index === 0n && from.term === 0n ? null : from
+  const header: BackupHeader = { version: BACKUP_VERSION, backupId, madeAt, last, snapshot, ...ids, wrappedKey }
+  if (!isProper(header)) throw malformed('header has an invalid field')
   return header
 }

@@ -1,6 +1,5 @@
 import {
   checkStringOrNumber,
-  concatBytes,
   copyWithKeys,
   having,
   listOf,
@@ -10,8 +9,6 @@ import {
   readOptions,
   STRING,
   toBytes,
-  u32,
-  u64,
 } from '@leastwise/base'
 import type { SealedLog } from '../../contract/sealed-log.ts'
 import { type Entry, MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES, type Position, type Snapshot } from '../../entry.ts'
@@ -21,17 +18,25 @@ import { checkWrapper, isClear } from '../../keys/key-wrapper.ts'
 import { decodeKeyring } from '../../keys/keyring.ts'
 import { ANY_NUMBER, BIGINT, KEYS, RANDOM, SIGNAL, SUITE, WRAPPER } from '../../port-rules.ts'
 import type { CipherSuite, KeyStore, KeyWrapper, RandomSource } from '../../ports.ts'
+import { BACKUP_ID_BYTES, BACKUP_VERSION, type BackupHeader, encodeBackupHeader } from './backup-header.ts'
+import {
+  BACKUP_KEY_BYTES,
+  backupAead,
+  encodeTrailer,
+  PART,
+  type PlainPart,
+  runningDigest,
+  sealPart,
+} from './backup-part.ts'
 import {
   type BackupCompanion,
   encodeAbout,
   encodeCompanion,
+  encodeEntries,
   isCompanionName,
   MAX_COMPANION_BYTES,
   MAX_COMPANIONS,
-} from './about.ts'
-import { encodeTrailer, runningDigest } from './backup-digest.ts'
-import { BACKUP_ID_BYTES, BACKUP_VERSION, type BackupHeader, encodeBackupHeader } from './backup-header.ts'
-import { backupAead, PART, sealPart } from './backup-part.ts'
+} from './part-bodies.ts'
 
 /** The members of an open log that {@link createBackup} uses to read it. */
 export type BackupSource = Pick<SealedLog, 'batches' | 'lastIndex' | 'loadSnapshot' | 'state' | 'termAt'>
@@ -78,92 +83,6 @@ export interface BackupReceipt {
   readonly backupId: Uint8Array<ArrayBuffer>
   readonly last: Position
   readonly digest: Uint8Array<ArrayBuffer>
-}
-
-const KEY_BYTES = 32
-const PIECE_BYTES = 1024 * 1024
-// Entries are collected into parts of about this size. The tag and checksum of each part then add little overhead.
-const GATHERED_BYTES = 256 * 1024
-
-function checkRanges({ clusterId, logId, wrapper, companions = [] }: BackupOptions): void {
-  checkWrapper(wrapper)
-  if (!isLogId(clusterId)) throw new RangeError('cluster id must be 1 to 64 visible ASCII characters')
-  if (!isLogId(logId)) throw new RangeError('log id must be 1 to 64 visible ASCII characters')
-  if (isClear(wrapper.id)) throw new TypeError('a backup must be encrypted; give a key wrapper other than clearWrapper')
-  if (companions.length > MAX_COMPANIONS) throw new RangeError(`companions must be at most ${MAX_COMPANIONS}`)
-  if (new Set(companions.map(({ name }) => name)).size !== companions.length) {
-    throw new RangeError('names of companions must differ')
-  }
-  for (const { name, bytes } of companions) {
-    checkStringOrNumber('the name of a companion', name)
-    const { length } = toBytes('the bytes of a companion', bytes)
-    if (!isCompanionName(name)) throw new RangeError('name of a companion must be 1 to 64 visible ASCII characters')
-    if (length > MAX_COMPANION_BYTES) throw new RangeError(`a companion must have at most ${MAX_COMPANION_BYTES} bytes`)
-  }
-}
-
-/** Returns the stored key ring, or null if there is none or it is not locked. */
-async function lockedRing(keys: KeyStore | undefined): Promise<Uint8Array<ArrayBuffer> | null> {
-  const ring = (await keys?.load()) ?? null
-  return ring === null || isClear(decodeKeyring(ring).wrapperId) ? null : new Uint8Array(ring)
-}
-
-/** Lowers the commit index of a hard state to at most `last`, because the backup has no later entries. */
-const stateUpTo = (state: HardState | null, last: bigint): HardState | null =>
-  state === null || state.commit <= last ? state : { ...state, commit: last }
-
-/** Packs the entries of small batches into one part. */
-async function* gathered(batches: AsyncIterable<readonly Entry[]>): AsyncGenerator<readonly Entry[], void, void> {
-  let held: Entry[] = []
-  let size = 0
-  for await (const batch of batches) {
-    const added = batch.reduce((sum, { data }) => sum + data.length, 0)
-    if (held.length > 0 && (held.length + batch.length > MAX_FRAME_ENTRIES || size + added > MAX_ENTRY_BYTES)) {
-      yield held
-      held = []
-      size = 0
-    }
-    held.push(...batch)
-    size += added
-    if (size < GATHERED_BYTES) continue
-    yield held
-    held = []
-    size = 0
-  }
-  if (held.length > 0) yield held
-}
-
-const encodeEntries = (entries: readonly Entry[]): Uint8Array<ArrayBuffer> =>
-  concatBytes(entries.flatMap(({ term, data }) => [u64(term), u32(data.length), data]))
-
-interface Sealable {
-  readonly type: number
-  readonly count: number
-  readonly index: bigint
-  readonly body: Uint8Array
-}
-
-/** Yields the unencrypted parts of a backup in order, except for the end part. */
-async function* contents(
-  about: Uint8Array,
-  companions: readonly BackupCompanion[],
-  snapshot: Snapshot | null,
-  batches: AsyncIterable<readonly Entry[]>,
-): AsyncGenerator<Sealable, void, void> {
-  yield { type: PART.about, count: 0, index: 0n, body: about }
-  for (const [count, companion] of companions.entries()) {
-    yield { type: PART.companion, count, index: 0n, body: encodeCompanion(companion) }
-  }
-  if (snapshot !== null) {
-    const { index, data } = snapshot
-    for (let at = 0, count = 0; at < data.length || count === 0; at += PIECE_BYTES, count += 1) {
-      yield { type: PART.snapshot, count, index, body: data.subarray(at, at + PIECE_BYTES) }
-    }
-  }
-  for await (const entries of gathered(batches)) {
-    const index = entries[0]?.index ?? 0n
-    yield { type: PART.entries, count: entries.length, index, body: encodeEntries(entries) }
-  }
 }
 
 /**
@@ -221,14 +140,13 @@ async function* backupPieces(
   // Do not await between here and `log.batches`. The backup must show the log at one point in time.
   const index = options.upTo ?? log.lastIndex
   const from = (snapshot?.index ?? 0n) + 1n
-  if (index > log.lastIndex || index < from - 1n) {
-    throw new RangeError(`upTo must be between ${String(from - 1n)} and ${String(log.lastIndex)}`)
-  }
+  if (index > log.lastIndex || index < from - 1n)
+    throw new RangeError(`upTo must be between ${from - 1n} and ${log.lastIndex}`)
   const about = encodeAbout({ state: stateUpTo(log.state, index), ring })
   const batches = log.batches({ from, to: index, ...(signal === undefined ? {} : { signal }) })
 
   const term = index === 0n ? 0n : ((await log.termAt(index)) ?? 0n)
-  const key = random.bytes(KEY_BYTES)
+  const key = random.bytes(BACKUP_KEY_BYTES)
   const backupId = random.bytes(BACKUP_ID_BYTES)
   const header: BackupHeader = {
     version: BACKUP_VERSION,
@@ -249,17 +167,85 @@ async function* backupPieces(
   digest.add(headerBytes)
   yield headerBytes
   let number = 0
-  const seal = ({ body, ...head }: Sealable): Uint8Array<ArrayBuffer> => {
-    const part = sealPart(aead, number, head, body, suite)
-    number += 1
-    digest.add(part)
-    return part
-  }
-  for await (const part of contents(about, companions, snapshot, batches)) {
+  for await (const part of plainParts(about, companions, snapshot, batches, index)) {
     signal?.throwIfAborted()
-    yield seal(part)
+    const sealed = sealPart(aead, number, part, suite)
+    number += 1
+    digest.add(sealed)
+    yield sealed
   }
-  yield seal({ type: PART.end, count: 0, index, body: new Uint8Array(0) })
   yield encodeTrailer(digest.value())
   return { backupId, last: { index, term }, digest: digest.value() }
+}
+
+function checkRanges({ clusterId, logId, wrapper, companions = [] }: BackupOptions): void {
+  checkWrapper(wrapper)
+  if (!isLogId(clusterId)) throw new RangeError('cluster id must be 1 to 64 visible ASCII characters')
+  if (!isLogId(logId)) throw new RangeError('log id must be 1 to 64 visible ASCII characters')
+  if (isClear(wrapper.id)) throw new TypeError('a backup must be encrypted; give a key wrapper other than clearWrapper')
+  if (companions.length > MAX_COMPANIONS) throw new RangeError(`companions must be at most ${MAX_COMPANIONS}`)
+  if (new Set(companions.map(({ name }) => name)).size !== companions.length)
+    throw new RangeError('names of companions must differ')
+  for (const { name, bytes } of companions) {
+    checkStringOrNumber('the name of a companion', name)
+    const { length } = toBytes('the bytes of a companion', bytes)
+    if (!isCompanionName(name)) throw new RangeError('name of a companion must be 1 to 64 visible ASCII characters')
+    if (length > MAX_COMPANION_BYTES) throw new RangeError(`a companion must have at most ${MAX_COMPANION_BYTES} bytes`)
+  }
+}
+
+/** Returns the stored key ring, or null if there is none or it is not locked. */
+async function lockedRing(keys: KeyStore | undefined): Promise<Uint8Array<ArrayBuffer> | null> {
+  const ring = (await keys?.load()) ?? null
+  return ring === null || isClear(decodeKeyring(ring).wrapperId) ? null : new Uint8Array(ring)
+}
+
+/** Lowers the commit index of a hard state to at most `last`, because the backup has no later entries. */
+const stateUpTo = (state: HardState | null, last: bigint): HardState | null =>
+  state === null || state.commit <= last ? state : { ...state, commit: last }
+
+const PIECE_BYTES = 1024 * 1024
+
+async function* plainParts(
+  about: Uint8Array,
+  companions: readonly BackupCompanion[],
+  snapshot: Snapshot | null,
+  batches: AsyncIterable<readonly Entry[]>,
+  lastIndex: bigint,
+): AsyncGenerator<PlainPart, void, void> {
+  yield { type: PART.about, count: 0, index: 0n, body: about }
+  for (const [count, companion] of companions.entries())
+    yield { type: PART.companion, count, index: 0n, body: encodeCompanion(companion) }
+  if (snapshot !== null) {
+    const { index, data } = snapshot
+    for (let at = 0, count = 0; at < data.length || count === 0; at += PIECE_BYTES, count += 1)
+      yield { type: PART.snapshot, count, index, body: data.subarray(at, at + PIECE_BYTES) }
+  }
+  for await (const entries of gathered(batches))
+    yield { type: PART.entries, count: entries.length, index: entries[0]?.index ?? 0n, body: encodeEntries(entries) }
+  yield { type: PART.end, count: 0, index: lastIndex, body: new Uint8Array(0) }
+}
+
+/** In a part of about this size, the tag and the checksum add little overhead. */
+const GATHERED_BYTES = 256 * 1024
+
+/** Packs the entries of small batches into one part. */
+async function* gathered(batches: AsyncIterable<readonly Entry[]>): AsyncGenerator<readonly Entry[], void, void> {
+  let held: Entry[] = []
+  let size = 0
+  for await (const batch of batches) {
+    const added = batch.reduce((sum, { data }) => sum + data.length, 0)
+    if (held.length > 0 && (held.length + batch.length > MAX_FRAME_ENTRIES || size + added > MAX_ENTRY_BYTES)) {
+      yield held
+      held = []
+      size = 0
+    }
+    held.push(...batch)
+    size += added
+    if (size < GATHERED_BYTES) continue
+    yield held
+    held = []
+    size = 0
+  }
+  if (held.length > 0) yield held
 }

@@ -19,9 +19,9 @@ import { parseFileName } from '../../format/file-names.ts'
 import { createSealedLog, SEALED_LOG_PARTS, type SealedLogParts } from '../../log/file-log.ts'
 import { SIGNAL, WRAPPER } from '../../port-rules.ts'
 import type { KeyWrapper, LogFiles } from '../../ports.ts'
-import type { BackupAbout, BackupCompanion } from './about.ts'
-import { checkNoted } from './backup-digest.ts'
 import type { BackupHeader } from './backup-header.ts'
+import { checkNoted } from './backup-part.ts'
+import type { BackupAbout, BackupCompanion } from './part-bodies.ts'
 import { type BackupStep, walkBackup } from './walk-backup.ts'
 
 /** Options of {@link restoreBackup}. */

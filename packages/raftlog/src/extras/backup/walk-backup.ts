@@ -1,22 +1,30 @@
 import { concatBytes, equalBytes, unwrapOwnKey } from '@leastwise/base'
-import type { Entry } from '../../entry.ts'
+import { type Entry, MAX_FRAME_ENTRIES, MAX_SNAPSHOT_BYTES } from '../../entry.ts'
 import { RaftLogError } from '../../errors.ts'
 import { TAG_BYTES } from '../../format/file-header.ts'
 import type { Aead, CipherSuite, KeyWrapper } from '../../ports.ts'
-import { type BackupAbout, type BackupCompanion, decodeAbout, decodeCompanion } from './about.ts'
-import { encodeTrailer, runningDigest, TRAILER_BYTES } from './backup-digest.ts'
-import { type BackupHeader, decodeBackupHeader, HEADER_START_BYTES, headerLength } from './backup-header.ts'
-import { backupOrder } from './backup-order.ts'
+import { type BackupHeader, decodeBackupHeader, HEADER_START_BYTES, headerLength, malformed } from './backup-header.ts'
 import {
+  BACKUP_KEY_BYTES,
   backupAead,
   decodePartHead,
+  encodeTrailer,
   openPart,
   PART,
-  PART_ENTRY_BYTES,
   PART_HEAD_BYTES,
   type PartHead,
+  runningDigest,
+  TRAILER_BYTES,
 } from './backup-part.ts'
-import { byteFeed } from './byte-feed.ts'
+import {
+  type BackupAbout,
+  type BackupCompanion,
+  decodeAbout,
+  decodeCompanion,
+  decodeEntries,
+  MAX_COMPANION_BYTES,
+  MAX_COMPANIONS,
+} from './part-bodies.ts'
 
 /** One item that {@link walkBackup} yields. Without the key, each part has the kind `sealed`, and no content. */
 export type BackupStep =
@@ -28,18 +36,65 @@ export type BackupStep =
   | { readonly kind: 'entries'; readonly entries: readonly Entry[] }
   | { readonly kind: 'end'; readonly digest: Uint8Array<ArrayBuffer> }
 
-/** Options of {@link walkBackup}. */
-export interface WalkParts {
+interface WalkOptions {
   readonly suite: CipherSuite
   /** The key wrapper that decrypts the backup's key. With null, the parts are checked but not decrypted. */
   readonly wrapper: KeyWrapper | null
   readonly signal?: AbortSignal | undefined
 }
 
-const KEY_BYTES = 32
+/**
+ * Reads a backup part by part. Each part is checked before it is yielded, and with the key also authenticated. Do not
+ * rely on any part before the step `end`: only that step shows that the backup is complete.
+ *
+ * @throws {@link RaftLogError} `BACKUP_MALFORMED`, `BACKUP_TRUNCATED`, `BACKUP_NOT_AUTHENTIC`, `KEYS_WRONG`, or
+ *   `RECORD_UNSUPPORTED_VERSION`.
+ */
+export async function* walkBackup(
+  source: AsyncIterable<Uint8Array>,
+  { suite, wrapper, signal }: WalkOptions,
+): AsyncGenerator<BackupStep, void, void> {
+  const feed = byteFeed(source, signal)
+  try {
+    const digest = runningDigest(suite)
+    const start = await feed.take(HEADER_START_BYTES)
+    const rest = await feed.take(headerLength(start) - HEADER_START_BYTES)
+    const bytes = concatBytes([start, rest])
+    const header = decodeBackupHeader(bytes, suite)
+    digest.add(bytes)
+    const key = wrapper === null ? null : await openKey(header, bytes, wrapper, suite)
+    yield { kind: 'header', header }
 
-const malformed = (what: string): RaftLogError =>
-  new RaftLogError('BACKUP_MALFORMED', `the backup ${what}; use another backup`)
+    const checkOrder = orderCheck(header)
+    let term = header.snapshot?.term ?? 0n
+    for (let number = 0; ; number += 1) {
+      signal?.throwIfAborted()
+      const headBytes = await feed.take(PART_HEAD_BYTES)
+      const head = decodePartHead(headBytes, suite)
+      if (head === null) throw malformed('has a part with a damaged header')
+      checkOrder(head)
+      const part = concatBytes([headBytes, await feed.take(head.bodyBytes + TAG_BYTES)])
+      digest.add(part)
+      if (key === null) yield { kind: 'sealed', head }
+      else {
+        const body = openPart(key, number, head, part)
+        if (body === null) throw notAuthentic('holds a part that is not authentic')
+        const step = decodePart(head, body)
+        if (step?.kind === 'entries') term = lastTermOf(step.entries, term, header.last.term)
+        if (step !== null) yield step
+      }
+      if (head.type === PART.end) break
+    }
+    if (key !== null && term !== header.last.term) throw malformed('does not end in the term that it names')
+    if (!equalBytes(await feed.take(TRAILER_BYTES), encodeTrailer(digest.value())))
+      throw notAuthentic('does not match its digest')
+    if (!(await feed.isAtEnd())) throw malformed('has trailing data')
+    yield { kind: 'end', digest: digest.value() }
+  } finally {
+    await feed.close()
+  }
+}
+
 const notAuthentic = (what: string): RaftLogError =>
   new RaftLogError('BACKUP_NOT_AUTHENTIC', `the backup ${what}; use another backup`)
 
@@ -56,41 +111,18 @@ async function openKey(
       'KEYS_WRONG',
       'this is not the unlock key of the backup; give the one that was valid when it was made',
     )
-  if (key.length !== KEY_BYTES) throw malformed('holds a key of a wrong length')
+  if (key.length !== BACKUP_KEY_BYTES) throw malformed('holds a key of a wrong length')
   const aead = backupAead(key, bytes, suite)
   key.fill(0)
   return aead
 }
 
-/** Decodes the body of a part with entries: `count` × (term(8) ‖ length(4) ‖ data). */
-function decodeEntries(head: PartHead, body: Uint8Array<ArrayBuffer>): readonly Entry[] {
-  const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
-  const entries: Entry[] = []
-  let at = 0
-  for (let nth = 0; nth < head.count; nth += 1) {
-    if (body.length - at < PART_ENTRY_BYTES) throw malformed('holds fewer entries than it says')
-    const from = at + PART_ENTRY_BYTES
-    const until = from + view.getUint32(at + 8)
-    if (until > body.length) throw malformed('holds an entry longer than its part')
-    entries.push({ index: head.index + BigInt(nth), term: view.getBigUint64(at), data: body.subarray(from, until) })
-    at = until
-  }
-  if (at !== body.length) throw malformed('has a part with trailing data after its last entry')
-  return entries
-}
-
 function decodePart(head: PartHead, body: Uint8Array<ArrayBuffer>): BackupStep | null {
   switch (head.type) {
-    case PART.about: {
-      const about = decodeAbout(body)
-      if (about === null) throw malformed('has no valid metadata')
-      return { kind: 'about', about }
-    }
-    case PART.companion: {
-      const companion = decodeCompanion(body)
-      if (companion === null) throw malformed('has a malformed companion file')
-      return { kind: 'companion', companion }
-    }
+    case PART.about:
+      return { kind: 'about', about: decodeAbout(body) }
+    case PART.companion:
+      return { kind: 'companion', companion: decodeCompanion(body) }
     case PART.snapshot:
       return { kind: 'snapshot', data: body }
     case PART.entries:
@@ -100,75 +132,95 @@ function decodePart(head: PartHead, body: Uint8Array<ArrayBuffer>): BackupStep |
   }
 }
 
-/** Checks that the terms of the entries never decrease, and that the last term is the term in the header. */
-function termOrder({ snapshot, last }: BackupHeader): {
-  readonly next: (entries: readonly Entry[]) => void
-  readonly end: () => void
-} {
-  let term = snapshot?.term ?? 0n
-  return {
-    next: (entries) => {
-      for (const entry of entries) {
-        if (entry.term < term || entry.term < 1n || entry.term > last.term)
-          throw malformed('has inconsistent Raft terms')
-        term = entry.term
-      }
-    },
-    end: () => {
-      if (term !== last.term) throw malformed('does not end in the term that it names')
-    },
+/** Returns the term of the last entry. The terms must not decrease, and must lie from `minTerm` to `maxTerm`. */
+function lastTermOf(entries: readonly Entry[], minTerm: bigint, maxTerm: bigint): bigint {
+  let lastTerm = minTerm
+  for (const { term } of entries) {
+    if (term < lastTerm || term < 1n || term > maxTerm) throw malformed('has inconsistent Raft terms')
+    lastTerm = term
+  }
+  return lastTerm
+}
+
+/** One length byte, a name of up to 64 bytes, and the file. */
+const MAX_COMPANION_BODY = MAX_COMPANION_BYTES + 65
+
+// Specification: order of a backup
+// - order of the parts: one about, up to 16 companions, the pieces of a snapshot if there is one, entries without a gap
+//   up to the last index, one end
+// - limits: 16 companions of 1 MiB, 64 KiB of wrapped key, pieces of 1 MiB, a snapshot of 1 GiB, 1024 entries and 16
+//   MiB in a part
+/** Returns a function that refuses a part which cannot come next. It needs no key. */
+function orderCheck({ last, snapshot }: BackupHeader): (head: PartHead) => void {
+  let previousType = 0
+  let companions = 0
+  let pieces = 0
+  let snapshotBytes = 0
+  let index = (snapshot?.index ?? 0n) + 1n
+
+  const check = (fits: boolean): void => {
+    if (!fits) throw malformed('has a part that is out of sequence')
+  }
+  return ({ type, count, index: at, bodyBytes }) => {
+    if (type < PART.about || type > PART.end) throw malformed(`holds a part of type ${type}, which is not known`)
+    check(
+      previousType === 0
+        ? type === PART.about
+        : type >= previousType && previousType !== PART.end && type !== PART.about,
+    )
+    previousType = type
+    switch (type) {
+      case PART.about:
+        check(count === 0 && at === 0n)
+        break
+      case PART.companion:
+        check(count === companions && companions < MAX_COMPANIONS && at === 0n && bodyBytes <= MAX_COMPANION_BODY)
+        companions += 1
+        break
+      case PART.snapshot:
+        snapshotBytes += bodyBytes
+        check(snapshot !== null && count === pieces && at === snapshot.index && snapshotBytes <= MAX_SNAPSHOT_BYTES)
+        pieces += 1
+        break
+      case PART.entries:
+        check(count >= 1 && count <= MAX_FRAME_ENTRIES && at === index && (snapshot === null || pieces > 0))
+        index += BigInt(count)
+        check(index <= last.index + 1n)
+        break
+      default:
+        check(count === 0 && bodyBytes === 0 && at === last.index && index === last.index + 1n)
+        check(snapshot === null || pieces > 0)
+    }
   }
 }
 
-/**
- * Reads a backup part by part. Each part is checked before it is yielded, and with the key also authenticated. Do not
- * rely on any part before the step `end`: only that step shows that the backup is complete.
- *
- * @throws {@link RaftLogError} `BACKUP_MALFORMED`, `BACKUP_TRUNCATED`, `BACKUP_NOT_AUTHENTIC`, `KEYS_WRONG`, or
- *   `RECORD_UNSUPPORTED_VERSION`.
- */
-export async function* walkBackup(
-  source: AsyncIterable<Uint8Array>,
-  { suite, wrapper, signal }: WalkParts,
-): AsyncGenerator<BackupStep, void, void> {
-  const feed = byteFeed(source, signal)
-  try {
-    const digest = runningDigest(suite)
-    const start = await feed.take(HEADER_START_BYTES)
-    const rest = await feed.take(headerLength(start) - HEADER_START_BYTES)
-    const bytes = concatBytes([start, rest])
-    const header = decodeBackupHeader(bytes, suite)
-    digest.add(bytes)
-    const key = wrapper === null ? null : await openKey(header, bytes, wrapper, suite)
-    yield { kind: 'header', header }
-
-    const order = backupOrder(header)
-    const terms = termOrder(header)
-    for (let number = 0; ; number += 1) {
+/** Reads exact numbers of bytes from chunks of any size. It holds one chunk at a time. */
+function byteFeed(source: AsyncIterable<Uint8Array>, signal: AbortSignal | undefined) {
+  const chunks = source[Symbol.asyncIterator]()
+  let chunk: Uint8Array = new Uint8Array(0)
+  let isDone = false
+  const isAtEnd = async (): Promise<boolean> => {
+    while (chunk.length === 0 && !isDone) {
       signal?.throwIfAborted()
-      const headBytes = await feed.take(PART_HEAD_BYTES)
-      const head = decodePartHead(headBytes, suite)
-      if (head === null) throw malformed('has a part with a damaged header')
-      order.next(head)
-      const part = concatBytes([headBytes, await feed.take(head.bodyBytes + TAG_BYTES)])
-      digest.add(part)
-      if (key === null) yield { kind: 'sealed', head }
-      else {
-        const body = openPart(key, number, head, part)
-        if (body === null) throw notAuthentic('holds a part that is not authentic')
-        const step = decodePart(head, body)
-        if (step?.kind === 'entries') terms.next(step.entries)
-        if (step !== null) yield step
-      }
-      if (head.type === PART.end) break
+      const next = await chunks.next()
+      if (next.done === true) isDone = true
+      else chunk = next.value
     }
-    if (key !== null) terms.end()
-    if (!equalBytes(await feed.take(TRAILER_BYTES), encodeTrailer(digest.value()))) {
-      throw notAuthentic('does not match its digest')
-    }
-    if (!(await feed.isAtEnd())) throw malformed('has trailing data')
-    yield { kind: 'end', digest: digest.value() }
-  } finally {
-    await feed.close()
+    return isDone
   }
+  const take = async (length: number): Promise<Uint8Array<ArrayBuffer>> => {
+    const bytes = new Uint8Array(length)
+    for (let at = 0; at < length; ) {
+      if (await isAtEnd()) throw new RaftLogError('BACKUP_TRUNCATED', 'the end of the backup is missing; copy it again')
+      const piece = chunk.subarray(0, length - at)
+      bytes.set(piece, at)
+      chunk = chunk.subarray(piece.length)
+      at += piece.length
+    }
+    return bytes
+  }
+  const close = async (): Promise<void> => {
+    if (!isDone) await chunks.return?.()
+  }
+  return { take, isAtEnd, close }
 }

@@ -1,9 +1,22 @@
-import { checkBytes, equalBytes, OBJECT, optional, ownWrapper, type Rules, readOptions, STRING } from '@leastwise/base'
+import {
+  checkBytes,
+  concatBytes,
+  equalBytes,
+  OBJECT,
+  optional,
+  ownWrapper,
+  type Rules,
+  readOptions,
+  STRING,
+  shortText,
+  u8,
+  u32,
+} from '@leastwise/base'
 import { RaftLogError } from '../../errors.ts'
+import { TAG_BYTES } from '../../format/file-header.ts'
 import { MAX_WRAPPED_BYTES } from '../../keys/keyring.ts'
 import { RANDOM } from '../../port-rules.ts'
 import type { KeyWrapper, RandomSource } from '../../ports.ts'
-import { decodeTokenWrapping, encodeTokenHead, encodeTokenWrapping, IV_BYTES, TAG_BYTES } from './token-form.ts'
 
 /** The AES-GCM parameters that are passed to Web Crypto's `encrypt` and `decrypt`. */
 export interface AesGcmParameters {
@@ -46,6 +59,15 @@ const WRAPPER_OPTIONS: Rules<WebCryptoWrapperOptions<unknown>> = {
 const NAME = /^[a-z0-9-]{1,63}$/
 const PROBE_BYTES = 32
 
+// Specification: key wrappers
+//   wrapper | id in the key ring | bytes
+// - Web Crypto, as in an HSM | `web-crypto-` and a name | `LWHT` ‖ version(1) ‖ length(1) name ‖ iv(12) ‖ AES-256-GCM
+//   of the key ‖ tag(16). All before the iv is associated data
+const MARK = 0x4c574854 // "LWHT"
+const VERSION = 1
+/** NIST SP 800-38D section 8.2.2. */
+const IV_BYTES = 12
+
 const unreachable = (error: unknown): RaftLogError =>
   new RaftLogError('KEEPER_UNREACHABLE', 'the key provider failed; check that its HSM token is present and open', {
     cause: error,
@@ -58,7 +80,8 @@ export function createWebCryptoWrapper<Key>(
 ): KeyWrapper {
   const { subtle, key, name, random = defaultRandom } = readOptions('webCryptoWrapper', options, WRAPPER_OPTIONS)
   if (!NAME.test(name)) throw new RangeError('name must be 1 to 63 of a-z, 0-9 and -')
-  const head = encodeTokenHead(name)
+  const head = concatBytes([u32(MARK), u8(VERSION), shortText(name)])
+  const sealedAt = head.length + IV_BYTES
 
   const parameters = (iv: Uint8Array<ArrayBuffer>): AesGcmParameters => ({
     name: 'AES-GCM',
@@ -71,7 +94,7 @@ export function createWebCryptoWrapper<Key>(
 
   const wrap = async (plain: Uint8Array): Promise<Uint8Array<ArrayBuffer>> => {
     checkBytes('key', plain)
-    if (head.length + IV_BYTES + plain.length + TAG_BYTES > MAX_WRAPPED_BYTES)
+    if (sealedAt + plain.length + TAG_BYTES > MAX_WRAPPED_BYTES)
       throw new RaftLogError(
         'KEEPER_WRAPPING_TOO_LARGE',
         'wrapped key does not fit into a key ring; wrap a shorter one',
@@ -88,7 +111,7 @@ export function createWebCryptoWrapper<Key>(
           'the key provider cannot unwrap what it wrapped; check that its key is an AES-GCM key',
         )
       }
-      return encodeTokenWrapping({ head, iv, sealed })
+      return concatBytes([head, iv, sealed])
     } catch (error) {
       throw error instanceof RaftLogError ? error : unreachable(error)
     } finally {
@@ -101,14 +124,14 @@ export function createWebCryptoWrapper<Key>(
     id: `web-crypto-${name}`,
     wrap,
     unwrap: async (wrapped) => {
-      const wrapping = decodeTokenWrapping(wrapped, head)
-      if (wrapping === null) return null
+      const keyBytes = wrapped.length - sealedAt - TAG_BYTES
+      if (keyBytes < 0 || wrapped.length > MAX_WRAPPED_BYTES) return null
+      if (!equalBytes(wrapped.subarray(0, head.length), head)) return null
       try {
-        const plain = await decrypt(wrapping.iv, wrapping.sealed)
-        if (plain.length === wrapping.sealed.length - TAG_BYTES) return plain
+        const plain = await decrypt(new Uint8Array(wrapped.subarray(head.length, sealedAt)), wrapped.subarray(sealedAt))
+        if (plain.length === keyBytes) return plain
       } catch {
-        // Either the data is not authentic, or the provider has failed. The test `wrap` below throws in the second
-        // case.
+        // Either the data is not authentic, or the provider has failed. In the second case, the `wrap` below throws.
       }
       await wrap(random.bytes(PROBE_BYTES))
       return null

@@ -17,26 +17,19 @@ const MEANINGS: readonly (readonly [codes: readonly string[], code: RaftLogError
   [['EISDIR'], 'DIRECTORY_UNSAFE', 'the path is a directory; name the file'],
   [['ELOOP'], 'DIRECTORY_UNSAFE', 'the path is a symbolic link; put the file itself there'],
 ]
+const OTHER_FAILURE = [[], 'LOG_FAILED', 'the disk failed (CODE); check the disk, and open the log again'] as const
 
 /** Returns the code of a system error, such as `ENOENT`, or `unknown`. */
 export const codeOf = (error: unknown): string => errorCodeOf(error) ?? 'unknown'
 
-/** Whether a system error means that the file does not exist. */
 export const isAbsent = (error: unknown): boolean => codeOf(error) === 'ENOENT'
-
-/** Whether a system error means that the file exists already. */
 export const isPresent = (error: unknown): boolean => codeOf(error) === 'EEXIST'
 
-/** Converts the error of a system call into a {@link RaftLogError}. */
 export function systemError(error: unknown): RaftLogError {
   if (error instanceof RaftLogError) return error
   const systemCode = codeOf(error)
   const meaning = MEANINGS.find(([codes]) => codes.includes(systemCode))
-  const [, code, message] = meaning ?? [
-    [],
-    'LOG_FAILED',
-    'the disk failed (CODE); check the disk, and open the log again',
-  ]
+  const [, code, message] = meaning ?? OTHER_FAILURE
   return new RaftLogError(code, message.replace('CODE', systemCode), { cause: error })
 }
 

@@ -4,21 +4,21 @@
 // that. Encoded, it is the head of each wrapped key.
 
 import { scrypt } from 'node:crypto'
-import { copyBytes, formatHex, OBJECT, optional, ownWrapper, type Rules, readOptions } from '@leastwise/base'
+import {
+  byteCursor,
+  concatBytes,
+  copyBytes,
+  formatHex,
+  OBJECT,
+  optional,
+  ownWrapper,
+  type Rules,
+  readOptions,
+  u32,
+} from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
-import {
-  DEFAULT_SCRYPT_COST,
-  decodeStretch,
-  encodeStretch,
-  isAcceptedCost,
-  openStretched,
-  SCRYPT_SALT_BYTES,
-  type ScryptCost,
-  type Stretch,
-  sealStretched,
-} from '../../../extras/key-wrappers/passphrase-form.ts'
-import { BOX_NONCE_BYTES } from '../../../keys/secretbox.ts'
+import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox, sealBox } from '../../../keys/secretbox.ts'
 import { onKeyCopy } from '../../../log/own-copies.ts'
 import { ANY_NUMBER, RANDOM } from '../../../port-rules.ts'
 import type { KeyWrapper, RandomSource } from '../../../ports.ts'
@@ -31,6 +31,16 @@ import { nodeCipherSuite } from '../../keys/cipher-suite.ts'
  * **Warning**: with a low cost, an attacker with a copy of the disk can guess the passphrase.
  */
 export const allowWeakScryptCost: unique symbol = Symbol('allowWeakScryptCost')
+
+/**
+ * The cost parameters of scrypt (RFC 7914 section 2). A key derivation takes 128 · 2^logN · r bytes of memory, and time
+ * in proportion to 2^logN · r · p.
+ */
+export interface ScryptCost {
+  readonly logN: number
+  readonly r: number
+  readonly p: number
+}
 
 /** Options of {@link passphraseWrapper}. */
 export interface PassphraseWrapperOptions {
@@ -45,76 +55,10 @@ export interface PassphraseWrapperOptions {
   readonly [allowWeakScryptCost]?: true
 }
 
-const PASSPHRASE_OPTIONS: Rules<PassphraseWrapperOptions> = {
-  cost: optional(OBJECT),
-  random: optional(RANDOM),
-}
+const RULES: Rules<PassphraseWrapperOptions> = { cost: optional(OBJECT), random: optional(RANDOM) }
 
-// No person types a longer passphrase. Longer input is probably a file that was passed by mistake.
-const MAX_PASSPHRASE_BYTES = 1024
-const KEY_BYTES = 32
-const LONE_SURROGATE = /\p{Surrogate}/u
-const KEY_INFO = new TextEncoder().encode('leastwise raftlog passphrase key v1')
-
-/**
- * Validates a passphrase, and encodes it as UTF-8 in Unicode normal form C (from RFC 8265 section 4.2.2). So different
- * ways to type the same text give the same bytes.
- */
-function bytesOf(passphrase: string): Uint8Array<ArrayBuffer> {
-  if (typeof passphrase !== 'string') throw new TypeError('passphrase must be a string')
-  if (LONE_SURROGATE.test(passphrase)) throw new RangeError('passphrase must be well-formed Unicode')
-  const bytes = new TextEncoder().encode(passphrase.normalize('NFC'))
-  if (bytes.length === 0 || bytes.length > MAX_PASSPHRASE_BYTES) {
-    throw new RangeError(`passphrase must have 1 to ${MAX_PASSPHRASE_BYTES} bytes`)
-  }
-  return bytes
-}
-
-/**
- * Derives a key from the passphrase: scrypt in the thread pool, and then HKDF. The info of HKDF includes the whole
- * header, so different headers give different keys.
- */
-async function deriveKey(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uint8Array<ArrayBuffer>> {
-  const { logN, r, p } = cost
-  const N = 2 ** logN
-  // `maxmem` is the memory that scrypt needs, plus a few blocks. OpenSSL counts a little more than RFC 7914.
-  const limits = { N, r, p, maxmem: 128 * r * (N + p + 8) }
-  const stretched = await new Promise<Uint8Array>((resolve, reject) => {
-    scrypt(secret, salt, KEY_BYTES, limits, (error, key) => {
-      if (error === null) resolve(key)
-      else {
-        const message = `scrypt could not derive a key from the passphrase; have ${(128 * r * N) / 2 ** 20} MiB of memory free`
-        reject(new RaftLogError('KEEPER_UNREACHABLE', message, { cause: error }))
-      }
-    })
-  })
-  const info = new Uint8Array([...KEY_INFO, ...encodeStretch({ cost, salt })])
-  const key = nodeCipherSuite.hkdf(stretched, new Uint8Array(0), info, KEY_BYTES)
-  stretched.fill(0)
-  return key
-}
-
-const headOf = (stretch: Stretch): string => formatHex(encodeStretch(stretch))
-
-const hasCost = (stretch: Stretch, cost: ScryptCost): boolean =>
-  headOf({ cost, salt: stretch.salt }) === headOf(stretch)
-
-/** Derives keys, and keeps the last one, so that scrypt need not run again for the same cost and salt. */
-function createKeyCache(secret: Uint8Array): (stretch: Stretch) => Promise<Uint8Array> {
-  let last: { readonly head: string; readonly key: Promise<Uint8Array> } | null = null
-  return async (stretch) => {
-    const head = headOf(stretch)
-    if (last?.head !== head) {
-      const attempt = { head, key: deriveKey(secret, stretch) }
-      last = attempt
-      // A failure is not kept, so the next call tries again.
-      attempt.key.catch(() => {
-        if (last === attempt) last = null
-      })
-    }
-    return await last.key
-  }
-}
+/** It takes 128 MiB and about half a second. OWASP's Password Storage Cheat Sheet lists it first. */
+const DEFAULT_COST: ScryptCost = { logN: 17, r: 8, p: 1 }
 
 /**
  * Creates a key wrapper that encrypts keys with a passphrase. The encryption key is derived with scrypt (RFC 7914). The
@@ -143,37 +87,139 @@ function createKeyCache(secret: Uint8Array): (stretch: Stretch) => Promise<Uint8
  * ```
  */
 export function passphraseWrapper(passphrase: string, options: PassphraseWrapperOptions = {}): KeyWrapper {
-  const { cost: wanted = DEFAULT_SCRYPT_COST, random = systemRandom } = readOptions(
-    'passphraseWrapper',
-    options,
-    PASSPHRASE_OPTIONS,
-  )
+  const { cost: wanted = DEFAULT_COST, random = systemRandom } = readOptions('passphraseWrapper', options, RULES)
   const cost = readOptions('passphraseWrapper: cost', wanted, { logN: ANY_NUMBER, r: ANY_NUMBER, p: ANY_NUMBER })
   const bounds = options[allowWeakScryptCost] === true ? 'weak' : 'strong'
   const secret = bytesOf(passphrase)
-  if (!isAcceptedCost(cost, bounds)) {
+  if (!isAcceptedCost(cost, bounds))
     throw new RangeError('scrypt cost must have r 8, logN 15 to 18, and 2^logN times p from 2^17 to 2^20')
-  }
   const keyFor = createKeyCache(secret)
-  /** The cost and the salt that `wrap` uses. */
   let stretchForWrap: Stretch | null = null
 
   return ownWrapper({
     id: 'passphrase',
     wrap: onKeyCopy(async (plain) => {
-      stretchForWrap ??= { cost, salt: random.bytes(SCRYPT_SALT_BYTES) }
+      stretchForWrap ??= { cost, salt: random.bytes(SALT_BYTES) }
       const stretch = stretchForWrap
       const key = await keyFor(stretch)
-      return sealStretched(plain, { head: encodeStretch(stretch), nonce: random.bytes(BOX_NONCE_BYTES), key })
+      const nonce = random.bytes(BOX_NONCE_BYTES)
+      if (plain.length > MAX_KEY_BYTES) throw new RangeError(`key must have at most ${MAX_KEY_BYTES} bytes`)
+      return concatBytes([encodeStretch(stretch), nonce, sealBox(plain, nonce, key)])
     }),
     unwrap: async (given) => {
       const wrapped = copyBytes(given)
       const stored = decodeStretch(wrapped, bounds)
       if (stored === null) return null
-      const plain = openStretched(wrapped, await keyFor(stored))
+      const plain = openBox(wrapped.subarray(BOX_AT), wrapped.subarray(HEAD_BYTES, BOX_AT), await keyFor(stored))
       // With the stored salt, the next `wrap` need not run scrypt again.
       if (plain !== null && hasCost(stored, cost)) stretchForWrap ??= stored
       return plain
     },
   })
+}
+
+// No person types a longer passphrase. Longer input is probably a file that was passed by mistake.
+const MAX_PASSPHRASE_BYTES = 1024
+const LONE_SURROGATE = /\p{Surrogate}/u
+
+/** Normal form C gives the same bytes for different ways to type a text (RFC 8265 section 4.2.2). */
+function bytesOf(passphrase: string): Uint8Array<ArrayBuffer> {
+  if (typeof passphrase !== 'string') throw new TypeError('passphrase must be a string')
+  if (LONE_SURROGATE.test(passphrase)) throw new RangeError('passphrase must be well-formed Unicode')
+  const bytes = new TextEncoder().encode(passphrase.normalize('NFC'))
+  if (bytes.length === 0 || bytes.length > MAX_PASSPHRASE_BYTES)
+    throw new RangeError(`passphrase must have 1 to ${MAX_PASSPHRASE_BYTES} bytes`)
+  return bytes
+}
+
+// r is 8, as in RFC 7914. Another value has no benefit. The bounds allow 32 to 256 MiB, and one to eight times the
+// default work. The upper bounds keep an untrusted file from using up the machine's memory, or more than a few seconds.
+const R = 8
+const MIN_LOG_N = 15
+const MAX_LOG_N = 18
+const MIN_WORK = 2 ** 17
+const MAX_WORK = 2 ** 20
+
+/** Whether a scrypt cost is within the limits, which apply to options and to stored keys. `weak` has no minimum. */
+export function isAcceptedCost({ logN, r, p }: ScryptCost, bounds: 'strong' | 'weak'): boolean {
+  if (!Number.isInteger(logN) || !Number.isInteger(p) || r !== R) return false
+  const work = 2 ** logN * p
+  const bounded = logN >= 1 && logN <= MAX_LOG_N && p >= 1 && work <= MAX_WORK && p <= 0xff
+  return bounded && (bounds === 'weak' || (logN >= MIN_LOG_N && work >= MIN_WORK))
+}
+
+interface Stretch {
+  readonly cost: ScryptCost
+  readonly salt: Uint8Array<ArrayBuffer>
+}
+
+// Specification: key wrappers
+//   wrapper | id in the key ring | bytes
+// - passphrase | `passphrase` | `LWKP` ‖ version(1) ‖ log2 N(1) ‖ r(1) ‖ p(1) ‖ salt(32) ‖ nonce(24) ‖ secretbox. Its
+//   key is HKDF-SHA256 of scrypt (RFC 7914) of the passphrase in UTF-8 and normal form C, without salt, with
+//   `leastwise raftlog passphrase key v1` and the first 40 bytes as info
+const MARK = 0x4c574b50 // "LWKP"
+const VERSION = 1
+const SALT_BYTES = 32
+const HEAD_BYTES = 8 + SALT_BYTES
+const BOX_AT = HEAD_BYTES + BOX_NONCE_BYTES
+const MAX_KEY_BYTES = 1024
+
+const encodeStretch = ({ cost, salt }: Stretch): Uint8Array<ArrayBuffer> =>
+  concatBytes([u32(MARK), Uint8Array.of(VERSION, cost.logN, cost.r, cost.p), salt])
+
+/** Returns null if the format is wrong or the cost is out of range. */
+export function decodeStretch(wrapped: Uint8Array, bounds: 'strong' | 'weak'): Stretch | null {
+  const overhead = BOX_AT + BOX_OVERHEAD_BYTES
+  if (wrapped.length < overhead || wrapped.length > overhead + MAX_KEY_BYTES) return null
+  const cursor = byteCursor(wrapped, () => new RangeError('ends too early'))
+  if (cursor.u32() !== MARK || cursor.u8() !== VERSION) return null
+  const cost = { logN: cursor.u8(), r: cursor.u8(), p: cursor.u8() }
+  return isAcceptedCost(cost, bounds) ? { cost, salt: cursor.bytes(SALT_BYTES) } : null
+}
+
+const headOf = (stretch: Stretch): string => formatHex(encodeStretch(stretch))
+
+const hasCost = (stretch: Stretch, cost: ScryptCost): boolean =>
+  headOf({ cost, salt: stretch.salt }) === headOf(stretch)
+
+/** Derives keys, and keeps the last one, so that scrypt need not run again for the same cost and salt. */
+function createKeyCache(secret: Uint8Array): (stretch: Stretch) => Promise<Uint8Array> {
+  let last: { readonly head: string; readonly key: Promise<Uint8Array> } | null = null
+  return async (stretch) => {
+    const head = headOf(stretch)
+    if (last?.head !== head) {
+      const attempt = { head, key: deriveKey(secret, stretch) }
+      last = attempt
+      // A failure is not kept, so the next call tries again.
+      attempt.key.catch(() => {
+        if (last === attempt) last = null
+      })
+    }
+    return await last.key
+  }
+}
+
+const DERIVED_KEY_BYTES = 32
+const KEY_INFO = new TextEncoder().encode('leastwise raftlog passphrase key v1')
+
+/** The info of HKDF includes the whole head, so different heads give different keys. */
+async function deriveKey(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uint8Array<ArrayBuffer>> {
+  const { logN, r, p } = cost
+  const N = 2 ** logN
+  // `maxmem` is the memory that scrypt needs, plus a few blocks. OpenSSL counts a little more than RFC 7914.
+  const limits = { N, r, p, maxmem: 128 * r * (N + p + 8) }
+  const stretched = await new Promise<Uint8Array>((resolve, reject) => {
+    scrypt(secret, salt, DERIVED_KEY_BYTES, limits, (error, key) => {
+      if (error === null) resolve(key)
+      else {
+        const message = `scrypt could not derive a key from the passphrase; have ${(128 * r * N) / 2 ** 20} MiB of memory free`
+        reject(new RaftLogError('KEEPER_UNREACHABLE', message, { cause: error }))
+      }
+    })
+  })
+  const info = concatBytes([KEY_INFO, encodeStretch({ cost, salt })])
+  const key = nodeCipherSuite.hkdf(stretched, new Uint8Array(0), info, DERIVED_KEY_BYTES)
+  stretched.fill(0)
+  return key
 }

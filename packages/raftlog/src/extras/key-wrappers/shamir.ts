@@ -1,5 +1,6 @@
+// Shamir's secret sharing over GF(2^8) ("How to share a secret", 1979).
+
 import type { RandomSource } from '../../ports.ts'
-import { invert, multiply } from './gf256.ts'
 
 /** One share of a secret. `y` has one value for each byte of the secret: its polynomial at `x`, which is never 0. */
 export interface Point {
@@ -8,9 +9,8 @@ export interface Point {
 }
 
 /**
- * Splits `secret` into `n` points, of which any `k` recover it (Shamir, "How to share a secret", 1979). Each byte is
- * the value at 0 of a polynomial of degree `k - 1`, which is evaluated at `x` from 1 to `n`. The other coefficients are
- * random and may be zero, so that `k - 1` points reveal nothing about the secret.
+ * Splits `secret` into `n` points, of which any `k` recover it. Each byte is the value at 0 of a polynomial of degree
+ * `k - 1`. The other coefficients are random and may be zero, so that `k - 1` points reveal nothing about the secret.
  */
 export function splitBytes(
   secret: Uint8Array,
@@ -55,4 +55,30 @@ export function polynomialThrough(points: readonly Point[]): (x: number) => Uint
     })
     return result
   }
+}
+
+/** x^8 + x^4 + x^3 + x + 1, from FIPS 197 section 4.2. */
+const FIELD_POLYNOMIAL = 0x11b
+
+/** No branch or address depends on the values. A lookup table would leak its indices through the CPU cache. */
+export function multiply(a: number, b: number): number {
+  let product = 0
+  let factor = a
+  for (let bit = 0; bit < 8; bit += 1) {
+    product ^= factor & -((b >> bit) & 1)
+    factor <<= 1
+    factor ^= FIELD_POLYNOMIAL & -(factor >> 8)
+  }
+  return product
+}
+
+/** The inverse is a^254. Returns 0 for 0, which has no inverse. */
+export function invert(a: number): number {
+  let power = a
+  let result = 1
+  for (let bit = 0; bit < 7; bit += 1) {
+    power = multiply(power, power)
+    result = multiply(result, power)
+  }
+  return result
 }
