@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect as connectTcp, createServer, Socket } from 'node:net'
 import { join } from 'node:path'
-import { type Duplex, PassThrough, Transform } from 'node:stream'
+import { Duplex, PassThrough, Transform } from 'node:stream'
 import { setImmediate as turn } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { type Manager, type ManagerEvent, type NodeEvent, openManager } from '@leastwise/cluster'

@@ -210,7 +210,7 @@ function byteFeed(source: AsyncIterable<Uint8Array>, signal: AbortSignal | undef
   }
   const take = async (length: number): Promise<Uint8Array<ArrayBuffer>> => {
     const bytes = new Uint8Array(length)
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       if (await isAtEnd()) throw new RaftLogError('BACKUP_TRUNCATED', 'the end of the backup is missing; copy it again')
       const piece = chunk.subarray(0, length - at)
       bytes.set(piece, at)
