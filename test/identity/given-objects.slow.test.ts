@@ -17,7 +17,6 @@ import {
   verifyRecovery,
 } from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
 import { formatSpiffeBundle } from '../../packages/identity/src/extras/spiffe/bundle.ts'
-import {} from '../../packages/identity/src/extras/spiffe/federation.ts'
 import { verifySvidSync } from '../../packages/identity/src/extras/spiffe/verify-svid.ts'
 import { managerOfIntermediate } from '../../packages/identity/src/intermediate/intermediate-manager.ts'
 import { presentedChain } from '../../packages/identity/src/node/tls/peer-of.ts'

@@ -135,7 +135,7 @@ export const textTargets: Targets = {
   'spiffe-bundle': async () => {
     const { certificate } = await certify(forgeName([CN, 'a']), openSigner(P256_PRIVATE_KEY), CA, ROOT)
     return {
-      files: /^identity\/src\/extras\/spiffe\/(bundle|key-members)/,
+      files: /^identity\/src\/extras\/spiffe\/bundle/,
       seeds: [formatSpiffeBundle({ sequence: 5n, refreshHintMs: 60_000, roots: [certificate] })],
       inputs: 3000,
       run: (input) => {

@@ -3,7 +3,7 @@ import { createPublicKey } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { encode } from 'cborg'
-import { readStrictJson } from '../../../packages/identity/src/extras/spiffe/strict-json.ts'
+import { readStrictJson } from '../../../packages/identity/src/extras/spiffe/bundle.ts'
 import { keyOfSigner } from '../../../packages/identity/src/node/keys/signer.ts'
 import { canonicalJson } from '../../../packages/trust/src/json/canonical-json.ts'
 import { readObject } from '../../../packages/trust/src/json/read-json.ts'
@@ -86,7 +86,7 @@ function signedCose(): { readonly envelope: Buffer; readonly signed: readonly Bu
 
 export const trustTargets: Targets = {
   json: () => ({
-    files: /strict-json|^trust\/src\/json\/(read|canonical)-json/,
+    files: /strict-json|spiffe\/bundle|^trust\/src\/json\/(read|canonical)-json/,
     seeds: [
       '{"a":[1,-2,{"b":null}],"signed":{"x":"y\\n\\u00fc\\ud83d\\ude00","z":[true,false]},"ü":""}',
       '{"signed":{"a":1,"b":{"c":"d"}}}',

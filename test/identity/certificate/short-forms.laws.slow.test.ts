@@ -5,8 +5,8 @@ import {
   enterExtension,
   enterShortExtension,
   enterValue,
-} from '../../../packages/identity/src/certificate/extension-head.ts'
-import { readExtensions } from '../../../packages/identity/src/certificate/extensions.ts'
+  readExtensions,
+} from '../../../packages/identity/src/certificate/extensions-layout.ts'
 import {
   readName,
   skipAttribute,

@@ -8,7 +8,7 @@ import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certifi
 import { BASIC_CONSTRAINTS } from '../../../packages/identity/src/certificate/extensions.ts'
 import { explicit } from '../../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeSequence, encodeSigned, TRUE } from '../../../packages/identity/src/der/writer.ts'
-import { encodeCritical, encodeExtension } from '../../../packages/identity/src/issuing/leaf-profile.ts'
+import { encodeCritical, encodeExtension } from '../../../packages/identity/src/issuing/new-certificate.ts'
 import { issueOperatorCertificate } from '../../../packages/identity/src/operator/issue-operator.ts'
 import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
 

@@ -7,8 +7,8 @@ import {
   formatSpiffeBundle,
   MAX_SPIFFE_BUNDLE_BYTES,
   MAX_SPIFFE_BUNDLE_ROOTS,
+  readStrictJson,
 } from '../../../packages/identity/src/extras/spiffe/bundle.ts'
-import { readStrictJson } from '../../../packages/identity/src/extras/spiffe/strict-json.ts'
 import { codePoint } from '../../support/code-point.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { rsaKey } from '../support/spiffe-support.ts'

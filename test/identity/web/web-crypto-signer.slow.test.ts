@@ -17,8 +17,7 @@ import {
 import { createRoot } from '@leastwise/identity/x509'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { signatureAlgorithmOf } from '../../../packages/identity/src/certificate/algorithms.ts'
-import { encodeEcdsaSignature } from '../../../packages/identity/src/certificate/ecdsa-signature.ts'
+import { encodeEcdsaSignature, signatureAlgorithmOf } from '../../../packages/identity/src/certificate/algorithms.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { testClusterId, testNodeId } from '../../support/test-authority.ts'
 

@@ -11,10 +11,7 @@ const GROUP = /^[0-9A-Fa-f]{1,4}$/
 const ZONE = /^[0-9A-Za-z._~-]{1,32}$/
 const GROUPS = 8
 
-/**
- * Parses an IPv4 or IPv6 address. Returns `null` if the text is invalid. IPv4 numbers with leading zeros are invalid,
- * because some parsers read them as octal.
- */
+/** Returns `null` for an invalid text. IPv4 numbers must have no leading zero, which some parsers read as octal. */
 export function parseIpAddress(text: string): IpAddress | null {
   if (text.length > MAX_LETTERS) return null
   if (!text.includes(':')) {
@@ -48,10 +45,7 @@ function parseIpv6(text: string): readonly number[] | null {
   return missing < 1 ? null : [...head, ...new Array<number>(missing).fill(0), ...tail]
 }
 
-/**
- * Parses IPv6 groups that are separated by colons. If `last` is true, the text ends the address, and its last part may
- * be an IPv4 address.
- */
+/** If `last` is true, the text ends the address, so its last part may be an IPv4 address. */
 function parseGroups(text: string, last: boolean): readonly number[] | null {
   const parts = text.split(':')
   const groups: number[] = []

@@ -1,19 +1,26 @@
-import { ascend, type DerReader, descend, fault, peekTag, readContent, skipAny, skipContent } from '../der/reader.ts'
+import {
+  ascend,
+  type DerReader,
+  descend,
+  enter,
+  fault,
+  peekTag,
+  readContent,
+  skipAny,
+  skipContent,
+} from '../der/reader.ts'
 import { explicit, implicit, PRINTABLE_STRING, UTF8_STRING } from '../der/tags.ts'
 import { skipOid } from '../der/values.ts'
 import { type DistinguishedName, readName, skipName, skipText } from './name.ts'
 
-/**
- * One alternative name of a certificate (RFC 5280 section 4.2.1.6). Kinds that this package does not interpret are
- * `other`.
- */
+/** An alternative name (RFC 5280 section 4.2.1.6). Kinds that this package does not interpret are `other`. */
 export type AltName =
   | { readonly kind: 'dns' | 'email' | 'uri'; readonly value: string }
   | { readonly kind: 'ip'; readonly value: Uint8Array<ArrayBuffer> }
   | { readonly kind: 'directory'; readonly value: DistinguishedName }
   | { readonly kind: 'other' }
 
-// The tags of GeneralName (RFC 5280 section 4.2.1.6). The tag number is the number of the choice.
+// The tags of a GeneralName.
 export const EMAIL: number = implicit(1)
 export const DNS_NAME: number = implicit(2)
 export const DIRECTORY_NAME: number = explicit(4)
@@ -33,7 +40,6 @@ function skipPartyText(reader: DerReader, tag: number): void {
   ascend(reader, outer)
 }
 
-/** Validates the structure of one GeneralName, and skips it. */
 export function skipAltName(reader: DerReader): void {
   const tag = peekTag(reader)
   if (tag === DNS_NAME || tag === EMAIL || tag === URI) skipText(reader, tag)
@@ -62,8 +68,8 @@ export function skipAltName(reader: DerReader): void {
   else throw fault(reader, 'has a subject alternative name of an unknown type')
 }
 
-/** Reads one GeneralName that {@link skipAltName} has accepted. */
-function readAltName(reader: DerReader): AltName {
+/** {@link skipAltName} must have accepted the name. */
+export function readAltName(reader: DerReader): AltName {
   const tag = peekTag(reader)
   const kind = textKind(tag)
   if (kind !== null) {
@@ -74,19 +80,7 @@ function readAltName(reader: DerReader): AltName {
     return { kind, value }
   }
   if (tag === IP_ADDRESS) return { kind: 'ip', value: readContent(reader, tag) }
-  if (tag === DIRECTORY_NAME) {
-    const outer = descend(reader, tag)
-    const value = readName(reader)
-    ascend(reader, outer)
-    return { kind: 'directory', value }
-  }
+  if (tag === DIRECTORY_NAME) return { kind: 'directory', value: readName(enter(reader, tag)) }
   skipAny(reader)
   return { kind: 'other' }
-}
-
-/** Reads all remaining GeneralNames from the reader. They must already have been validated. */
-export function listAltNames(reader: DerReader): readonly AltName[] {
-  const list: AltName[] = []
-  while (reader.at < reader.end) list.push(readAltName(reader))
-  return list
 }

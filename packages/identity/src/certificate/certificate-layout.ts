@@ -1,20 +1,23 @@
+// Validates the DER of a certificate (RFC 5280 section 4.1), and notes where its fields lie.
+
 import {
   ascend,
   type DerReader,
   descend,
   fault,
   finish,
+  isElement,
   openDer,
   peekTag,
   type Refusal,
-  skipContent,
+  skipElement,
 } from '../der/reader.ts'
 import { explicit, INTEGER, SEQUENCE } from '../der/tags.ts'
 import { readSmallInteger, readTime, skipBitString, skipInteger } from '../der/values.ts'
 import type { SignatureAlgorithm } from '../key-types.ts'
-import { type PublicKeyPlace, readSignatureAlgorithm, skipPublicKey } from './algorithms.ts'
+import { encodeSignatureAlgorithm, type PublicKeyPlace, readSignatureAlgorithm, skipPublicKey } from './algorithms.ts'
 import type { AltName } from './alt-names.ts'
-import { type ExtensionsLayout, readExtensions } from './extensions.ts'
+import { type ExtensionsLayout, readExtensions } from './extensions-layout.ts'
 import { type DistinguishedName, readName, skipName } from './name.ts'
 
 export const CERTIFICATE_REFUSAL: Refusal = { code: 'CERTIFICATE_MALFORMED', document: 'certificate' }
@@ -23,10 +26,7 @@ const VERSION_3 = 2
 // A serial number is positive, and has at most 20 bytes (RFC 5280 section 4.1.2.2).
 const MAX_SERIAL_BYTES = 20
 
-/**
- * The result of validating a certificate's DER: its simple fields, and the offsets of the fields that are decoded only
- * on demand.
- */
+/** The simple fields of a certificate, and the offsets of those that are decoded on demand. */
 export interface Layout {
   readonly serialAt: number
   readonly serialEnd: number
@@ -40,7 +40,6 @@ export interface Layout {
   readonly tbsEnd: number
   readonly signatureAlgorithm: SignatureAlgorithm
   readonly signatureAt: number
-  readonly signatureEnd: number
   readonly extensions: ExtensionsLayout
   /** This field and the following ones cache decoded values. Each is `null` until its first use. */
   issuer: DistinguishedName | null
@@ -52,10 +51,7 @@ export interface Layout {
 
 const WITH_EXTENSIONS = 'make it again with basic constraints'
 
-/**
- * Validates the DER of a whole certificate, and returns the offsets of its fields. By default it decodes the subject at
- * once, because everyone but the issuer needs it.
- */
+/** By default the subject is decoded at once, because everyone but the issuer needs it. */
 export function readLayout(der: Uint8Array<ArrayBuffer>, decoding: 'eager' | 'lazy' = 'eager'): Layout {
   const reader = openDer(der, CERTIFICATE_REFUSAL)
   const afterAll = descend(reader, SEQUENCE)
@@ -64,7 +60,7 @@ export function readLayout(der: Uint8Array<ArrayBuffer>, decoding: 'eager' | 'la
   readVersion(reader)
   const serialAt = skipSerial(reader)
   const serialEnd = reader.at
-  const innerAt = skipElement(reader)
+  const innerAt = skipElement(reader, SEQUENCE)
   const innerEnd = reader.at
   const issuerAt = skipName(reader)
   const issuerEnd = reader.at
@@ -85,10 +81,9 @@ export function readLayout(der: Uint8Array<ArrayBuffer>, decoding: 'eager' | 'la
 
   const tbsEnd = reader.at
   const signatureAlgorithm = readSignatureAlgorithm(reader, 'CERTIFICATE_UNSUPPORTED')
-  if (!sameBytes(der, innerAt, innerEnd, tbsEnd, reader.at))
+  if (!isElement(reader, innerAt, innerEnd, encodeSignatureAlgorithm(signatureAlgorithm)))
     throw fault(reader, 'names two different signature algorithms')
   const signatureAt = skipBitString(reader)
-  const signatureEnd = reader.at
   ascend(reader, afterAll)
   finish(reader)
   return {
@@ -105,25 +100,12 @@ export function readLayout(der: Uint8Array<ArrayBuffer>, decoding: 'eager' | 'la
     tbsEnd,
     signatureAlgorithm,
     signatureAt,
-    signatureEnd,
     extensions,
     issuer: null,
     publicKey: null,
     altNames: null,
     critical: null,
   }
-}
-
-function skipElement(reader: DerReader): number {
-  const start = reader.at
-  skipContent(reader, SEQUENCE)
-  return start
-}
-
-function sameBytes(der: Uint8Array, left: number, leftEnd: number, right: number, rightEnd: number): boolean {
-  if (leftEnd - left !== rightEnd - right) return false
-  for (let index = left; index < leftEnd; index += 1) if (der[index] !== der[index - left + right]) return false
-  return true
 }
 
 function readVersion(reader: DerReader): void {
@@ -134,7 +116,7 @@ function readVersion(reader: DerReader): void {
   ascend(reader, outer)
 }
 
-/** Validates and skips the serial number. Returns the offset of its first byte, not counting a leading zero byte. */
+/** Returns the offset of the number, without a leading zero byte. */
 function skipSerial(reader: DerReader): number {
   const start = skipInteger(reader)
   const first = reader.bytes[start] ?? 0

@@ -40,7 +40,6 @@ export function isDnsName(text: string): boolean {
 // spellings of one address.
 const LOCAL_PART = /^[0-9a-z!#$%&'*+/=?^_`{|}~-]+(?:\.[0-9a-z!#$%&'*+/=?^_`{|}~-]+)*$/iu
 
-/** Whether the text is an e-mail address with an unquoted local part and a host name. */
 export function isMailbox(text: string): boolean {
   const at = text.indexOf('@')
   return at > 0 && LOCAL_PART.test(text.slice(0, at)) && isDnsName(text.slice(at + 1))
@@ -50,24 +49,14 @@ export function isMailbox(text: string): boolean {
 // no user name and no brackets.
 const URI = /^[a-z][a-z0-9+.-]*:\/\/([^/?#@[\]:]+)(?::[0-9]*)?(?:[/?#]|$)/iu
 
-/** Returns the host name of a URI. Returns `null` if the URI has no valid host name. */
 export function uriHost(text: string): string | null {
   const host = URI.exec(text)?.[1]
   return host !== undefined && isDnsName(host) ? host : null
 }
 
-/** Whether a DNS name, e-mail address or URI has valid syntax. Names of all other kinds are accepted. */
+/** Names that are no text have no syntax to check. */
 export function isWellFormed(name: AltName): boolean {
-  switch (name.kind) {
-    case 'dns':
-      return isDnsName(name.value)
-    case 'email':
-      return isMailbox(name.value)
-    case 'uri':
-      return /^[a-z][a-z0-9+.-]*:./iu.test(name.value)
-    case 'ip':
-    case 'directory':
-    case 'other':
-      return true
-  }
+  if (name.kind === 'dns') return isDnsName(name.value)
+  if (name.kind === 'email') return isMailbox(name.value)
+  return name.kind !== 'uri' || /^[a-z][a-z0-9+.-]*:./iu.test(name.value)
 }

@@ -29,24 +29,18 @@ export interface NameConstraints {
   readonly excluded: readonly NameSubtree[]
 }
 
-/**
- * The maximum number of subtrees in a CA's name constraints. It bounds the cost of comparing each name with each
- * subtree. A cluster's CA needs far fewer.
- */
+/** The limit bounds the cost of comparing each name with each subtree. A cluster's CA needs far fewer. */
 export const MAX_NAME_SUBTREES = 64
 
 const PERMITTED = explicit(0)
 const EXCLUDED = explicit(1)
 
 /**
- * Reads the name constraints extension, and leaves the reader at its end.
- *
- * Returns `null` if the constraints cannot be applied. That is the case if they are malformed or empty, have an unknown
- * kind of name, have a minimum or maximum (which RFC 5280 forbids), or have more than {@link MAX_NAME_SUBTREES}
- * subtrees.
+ * Reads the extension, and leaves the reader at its end. Returns `null` if the constraints cannot be applied: they are
+ * malformed, empty or too many, or have an unknown kind of name.
  */
 export function readNameConstraints(reader: DerReader): NameConstraints | null {
-  const { at, end } = reader
+  const { end } = reader
   try {
     const outer = descend(reader, SEQUENCE)
     const permitted = peekTag(reader) === PERMITTED ? readSubtrees(reader, PERMITTED) : []
@@ -58,7 +52,6 @@ export function readNameConstraints(reader: DerReader): NameConstraints | null {
   } catch {
     // Unreadable constraints cannot be applied. The result `null` tells the verifier so.
   }
-  reader.at = at
   reader.end = end
   reader.at = end
   return null
@@ -80,10 +73,7 @@ function readSubtrees(reader: DerReader, tag: number): readonly NameSubtree[] | 
 
 function readBase(reader: DerReader): NameSubtree | null {
   const tag = peekTag(reader)
-  if (tag === DIRECTORY_NAME) {
-    const value = readName(enter(reader, tag))
-    return { kind: 'directory', value }
-  }
+  if (tag === DIRECTORY_NAME) return { kind: 'directory', value: readName(enter(reader, tag)) }
   if (tag === IP_ADDRESS) return networkOf(readContent(reader, tag))
   if (tag !== DNS_NAME && tag !== EMAIL && tag !== URI) return null
   const start = skipText(reader, tag)
@@ -99,6 +89,7 @@ function networkOf(content: Uint8Array<ArrayBuffer>): NameSubtree | null {
   if (size !== 4 && size !== 16) return null
   const address = content.subarray(0, size)
   const mask = content.subarray(size)
+  // The mask must be a prefix: ones, and then only zeros.
   let ended = false
   for (const byte of mask) {
     if (ended ? byte !== 0 : (byte | (byte - 1)) !== 0xff && byte !== 0) return null

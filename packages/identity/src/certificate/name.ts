@@ -1,3 +1,6 @@
+// Distinguished names (RFC 5280 section 4.1.2.4). Each set must have exactly one attribute, whose value is a
+// UTF8String, a PrintableString or an IA5String.
+
 import { ascend, type DerReader, descend, enter, fault, openDer, peekTag, skipContent } from '../der/reader.ts'
 import { IA5_STRING, OBJECT_IDENTIFIER, PRINTABLE_STRING, SEQUENCE, SET, UTF8_STRING } from '../der/tags.ts'
 import { readOid, skipOid } from '../der/values.ts'
@@ -34,17 +37,13 @@ for (const letter of "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz012345
 
 const wrongText = (reader: DerReader): IdentityError => fault(reader, 'has text that is not valid in its string type')
 
-/**
- * Validates and skips a string with the given tag, and returns the offset of its content. The content must be UTF-8 for
- * a UTF8String, printable characters for a PrintableString, and ASCII for any other tag.
- */
+/** Returns the offset of the text. It must be valid in its string type, and ASCII for an implicit tag. */
 export function skipText(reader: DerReader, tag: number): number {
   const start = skipContent(reader, tag)
   checkText(reader, tag, start)
   return start
 }
 
-/** Throws unless the bytes from `start` to the reader's position are valid for the string type `tag`. */
 function checkText(reader: DerReader, tag: number, start: number): void {
   const { bytes, at } = reader
   let seven = 0
@@ -71,23 +70,7 @@ function checkText(reader: DerReader, tag: number, start: number): void {
 export const formatText = (bytes: Uint8Array, start: number, end: number): string =>
   utf8.decode(bytes.subarray(start, end))
 
-/** Returns the object identifier 2.5.4.`arc` if it is that of `CN`, `O` or `OU`, and otherwise `null`. */
-const standardType = (arc: number): string | null =>
-  arc === 3 ? COMMON_NAME : arc === 10 ? ORGANIZATION : arc === 11 ? ORGANIZATIONAL_UNIT : null
-
-/** Returns the object identifier of the attribute at the offset `attributeAt`, without moving the reader. */
-function typeOf(reader: DerReader, attributeAt: number): string {
-  const set = openDer(reader.bytes, reader.refusal)
-  set.at = attributeAt
-  return readOid(enter(enter(set, SET), SEQUENCE))
-}
-
-/**
- * Validates and skips a SET with exactly one attribute, and returns the offset of the attribute's text. The text ends
- * at the reader's new position.
- *
- * Exported for its own test.
- */
+/** Returns the offset of the attribute's text. */
 export function skipAttribute(reader: DerReader): number {
   const afterSet = descend(reader, SET)
   const afterAttribute = descend(reader, SEQUENCE)
@@ -105,19 +88,12 @@ function textTag(reader: DerReader): number {
   return tag
 }
 
-/**
- * The offset of a short attribute's text from the start of its SET. Four headers of two bytes and an object identifier
- * of three bytes come before the text.
- */
+/** Four headers of two bytes and an object identifier of three bytes come before the text of a short attribute. */
 const SHORT_HEAD = 11
 
 /**
- * A fast path for {@link skipAttribute}. It handles a standard attribute (2.5.4.x) that is shorter than 128 bytes, by
- * comparing its whole header at once.
- *
- * Exported for its own test.
- *
- * @returns The offset of the attribute's text. For any other attribute it returns -1, and does not move the reader.
+ * A fast path for {@link skipAttribute}. It compares the whole header of a standard attribute (2.5.4.x) that is shorter
+ * than 128 bytes at once. For any other attribute it returns -1, and does not move the reader.
  */
 export function skipShortAttribute(reader: DerReader): number {
   const { bytes, at, end } = reader
@@ -145,7 +121,7 @@ export function skipShortAttribute(reader: DerReader): number {
   return valueAt
 }
 
-/** Validates a Name as {@link readName} does, but skips it without decoding. Returns the offset of its first byte. */
+/** Returns the offset of the name's header. */
 export function skipName(reader: DerReader): number {
   const start = reader.at
   const afterName = descend(reader, SEQUENCE)
@@ -154,10 +130,6 @@ export function skipName(reader: DerReader): number {
   return start
 }
 
-/**
- * Reads a distinguished name (RFC 5280 section 4.1.2.4). Each set must have exactly one attribute, whose value is a
- * UTF8String, PrintableString or IA5String.
- */
 export function readName(reader: DerReader): DistinguishedName {
   const { bytes, at: start } = reader
   const afterName = descend(reader, SEQUENCE)
@@ -181,6 +153,13 @@ export function readName(reader: DerReader): DistinguishedName {
   return { der, attributes }
 }
 
+/** Returns the object identifier 2.5.4.`arc` if it is that of `CN`, `O` or `OU`. */
+const standardType = (arc: number): string | null =>
+  arc === 3 ? COMMON_NAME : arc === 10 ? ORGANIZATION : arc === 11 ? ORGANIZATIONAL_UNIT : null
+
+const typeOf = ({ bytes, refusal }: DerReader, attributeAt: number): string =>
+  readOid(enter(enter(openDer(bytes, refusal, attributeAt), SET), SEQUENCE))
+
 /** The values of a subject that consists of exactly one `O`, one `OU` and one `CN`, in this order. */
 export interface Holder {
   readonly organization: string
@@ -188,10 +167,7 @@ export interface Holder {
   readonly common: string
 }
 
-/**
- * Returns the `O`, `OU` and `CN` of a name that has exactly these three attributes in this order. Returns `null` for
- * any other name. With a second `OU` or `CN`, two programs could read different identities from one name.
- */
+/** Returns `null` for any other name. With a second `OU` or `CN`, two programs could read different identities. */
 export function holderOf({ attributes }: DistinguishedName): Holder | null {
   const organization = attributes[0]
   const unit = attributes[1]
@@ -204,21 +180,30 @@ export function holderOf({ attributes }: DistinguishedName): Holder | null {
     : null
 }
 
-const O = /* @__PURE__ */ encodeOid(ORGANIZATION)
-const OU = encodeOid(ORGANIZATIONAL_UNIT)
-const CN = encodeOid(COMMON_NAME)
+type OwnType = typeof ORGANIZATION | typeof ORGANIZATIONAL_UNIT | typeof COMMON_NAME
 
-const attribute = (type: Uint8Array, value: string): Uint8Array =>
-  encodeElement(SET, encodeSequence(type, encodeText(PRINTABLE_STRING, value)))
+// Each certificate with a SPIFFE ID encodes its subject anew, so the types are encoded only once.
+const TYPES = {
+  [ORGANIZATION]: /* @__PURE__ */ encodeOid(ORGANIZATION),
+  [ORGANIZATIONAL_UNIT]: /* @__PURE__ */ encodeOid(ORGANIZATIONAL_UNIT),
+  [COMMON_NAME]: /* @__PURE__ */ encodeOid(COMMON_NAME),
+}
 
-/** Encodes `O`, `OU` and `CN` as a DER Name. It uses PrintableString, as Docker's managers do. */
-export const encodeHolder = ({ organization, unit, common }: Holder): Uint8Array<ArrayBuffer> =>
-  encodeSequence(attribute(O, organization), attribute(OU, unit), attribute(CN, common))
+/** Encodes a name. It uses PrintableString, as Docker's managers do. */
+export function nameOf(
+  ...attributes: readonly { readonly type: OwnType; readonly value: string }[]
+): DistinguishedName {
+  const sets = attributes.map(({ type, value }) =>
+    encodeElement(SET, encodeSequence(TYPES[type], encodeText(PRINTABLE_STRING, value))),
+  )
+  return { der: encodeSequence(...sets), attributes }
+}
 
-/** Encodes the subject of a root as a DER Name: an optional organization, followed by the common name. */
-export const encodeRootName = (organization: string | undefined, common: string): Uint8Array<ArrayBuffer> =>
-  encodeSequence(...(organization === undefined ? [] : [attribute(O, organization)]), attribute(CN, common))
+export const holderName = ({ organization, unit, common }: Holder): DistinguishedName =>
+  nameOf(
+    { type: ORGANIZATION, value: organization },
+    { type: ORGANIZATIONAL_UNIT, value: unit },
+    { type: COMMON_NAME, value: common },
+  )
 
-/** Encodes a DER Name that has only one attribute. */
-export const encodeShortName = ({ type, value }: NameAttribute): Uint8Array<ArrayBuffer> =>
-  encodeSequence(attribute(encodeOid(type), value))
+export const encodeHolder = (holder: Holder): Uint8Array<ArrayBuffer> => holderName(holder).der

@@ -1,13 +1,6 @@
 import { checkString } from '@leastwise/base'
 import { IdentityError } from '../errors.ts'
-import {
-  COMMON_NAME,
-  type DistinguishedName,
-  encodeHolder,
-  holderOf,
-  ORGANIZATION,
-  ORGANIZATIONAL_UNIT,
-} from './name.ts'
+import { type DistinguishedName, holderName, holderOf } from './name.ts'
 
 declare const nodeId: unique symbol
 declare const clusterId: unique symbol
@@ -92,43 +85,21 @@ export const roleName = (role: Role): 'swarm-worker' | 'swarm-manager' => `swarm
 const WORKER = roleName('worker')
 const MANAGER = roleName('manager')
 
-/**
- * Reads the cluster, the role and the node id from the subject of a node's certificate. The subject must consist of
- * exactly one `O`, one `OU` and one `CN`, in this order.
- *
- * @throws {@link IdentityError} `PEER_SUBJECT_INVALID` if the subject has other attributes, or an invalid role or id.
- */
+/** @throws {@link IdentityError} `PEER_SUBJECT_INVALID` unless the name is exactly that of a {@link NodeSubject}. */
 export function parseNodeSubject(name: DistinguishedName): NodeSubject {
   const holder = holderOf(name)
-  if (holder === null) {
-    throw new IdentityError(
-      'PEER_SUBJECT_INVALID',
-      'subject is not exactly one O, one OU and one CN; use a certificate that the cluster issued to a node',
-    )
-  }
+  if (holder === null) throw invalidSubject('is not exactly one O, one OU and one CN')
   const { organization, unit, common } = holder
   const role = unit === WORKER ? 'worker' : unit === MANAGER ? 'manager' : null
-  if (role === null || !CLUSTER_ID.test(organization) || !NODE_ID.test(common)) {
-    throw new IdentityError(
-      'PEER_SUBJECT_INVALID',
-      'subject has no valid cluster id (O), role (OU) and node id (CN); use a certificate that the cluster issued to a node',
-    )
-  }
+  if (role === null || !CLUSTER_ID.test(organization) || !NODE_ID.test(common))
+    throw invalidSubject('has no valid cluster id (O), role (OU) and node id (CN)')
   return { clusterId: organization as ClusterId, role, nodeId: common as NodeId }
 }
 
-/** Encodes the subject of a node's certificate as a DER Name. */
-export const encodeNodeSubject = ({ clusterId, role, nodeId }: NodeSubject): Uint8Array<ArrayBuffer> =>
-  encodeHolder({ organization: clusterId, unit: roleName(role), common: nodeId })
+const invalidSubject = (problem: string): IdentityError =>
+  new IdentityError('PEER_SUBJECT_INVALID', `subject ${problem}; use a certificate that the cluster issued to a node`)
 
-/**
- * Returns the subject of a node's certificate as a parsed name. Its `der` is the result of {@link encodeNodeSubject}.
- */
-export const nodeName = (subject: NodeSubject): DistinguishedName => ({
-  der: encodeNodeSubject(subject),
-  attributes: [
-    { type: ORGANIZATION, value: subject.clusterId },
-    { type: ORGANIZATIONAL_UNIT, value: roleName(subject.role) },
-    { type: COMMON_NAME, value: subject.nodeId },
-  ],
-})
+export const nodeName = ({ clusterId, role, nodeId }: NodeSubject): DistinguishedName =>
+  holderName({ organization: clusterId, unit: roleName(role), common: nodeId })
+
+export const encodeNodeSubject = (subject: NodeSubject): Uint8Array<ArrayBuffer> => nodeName(subject).der

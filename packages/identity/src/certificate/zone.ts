@@ -3,10 +3,7 @@ import { IdentityError } from '../errors.ts'
 
 declare const zone: unique symbol
 
-/**
- * The validated name of a zone, which is a part of a cluster that can have its own issuers. {@link parseZone} returns
- * it.
- */
+/** The name of a zone, which is a part of a cluster that can have its own issuers. {@link parseZone} returns it. */
 export type Zone = string & { readonly [zone]: true }
 
 export const isZone = (text: string): text is Zone => isZoneName(text)

@@ -8,7 +8,7 @@ import type { CertificateEviction, Eviction } from '../eviction/eviction.ts'
 import { checkEviction, REASON_CODES } from '../eviction/eviction-codec.ts'
 import { ANY_NUMBER, MILLISECONDS } from '../helpers/rules.ts'
 import type { Authority } from '../issuing/authority.ts'
-import { encodeExtension } from '../issuing/leaf-profile.ts'
+import { encodeExtension } from '../issuing/new-certificate.ts'
 import { formatPem } from '../pem/pem.ts'
 
 /** Options of {@link createCrl}. */

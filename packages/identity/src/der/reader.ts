@@ -1,17 +1,18 @@
+// Reads strict DER (X.690 section 10): definite lengths in their shortest form, tags of one byte, and no trailing bytes.
+// So each value has exactly one accepted encoding.
+//
+// In all parsers, a function `skip…` validates an element without decoding it. If it returns an offset, that part of
+// the element ends at the reader's new position. A function `read…` returns a value, and bytes are never copied.
+
 import { IdentityError, type IdentityErrorCode } from '../errors.ts'
 
-/** The error code to throw for a malformed document, and the name of the document in error messages. */
+/** The error code for a malformed document, and the document's name in messages. */
 export interface Refusal {
   readonly code: IdentityErrorCode
   readonly document: string
 }
 
-/**
- * A cursor over the DER elements in `bytes`, from the offset `at` to `end`.
- *
- * The reader accepts only strict DER (X.690 section 10): definite lengths in their shortest form, and tags of one byte.
- * {@link finish} refuses trailing bytes. So each value has exactly one accepted encoding.
- */
+/** A cursor over the DER elements in `bytes`, from the offset `at` to `end`. */
 export interface DerReader {
   readonly bytes: Uint8Array<ArrayBuffer>
   at: number
@@ -19,20 +20,21 @@ export interface DerReader {
   readonly refusal: Refusal
 }
 
-/** The maximum nesting of elements. Real certificates need eight levels. */
-const MAX_DEPTH = 16
+export function openDer(
+  bytes: Uint8Array<ArrayBuffer>,
+  refusal: Refusal,
+  at = 0,
+  end: number = bytes.length,
+): DerReader {
+  return { bytes, at, end, refusal }
+}
 
-/** Creates the error for a malformed document. `problem` describes the fault, and becomes part of the message. */
+/** Creates the error for a malformed document. */
 export function fault(reader: DerReader, problem: string, remedy = 'send strict DER of that structure'): IdentityError {
   return new IdentityError(reader.refusal.code, `${reader.refusal.document} ${problem}; ${remedy}`)
 }
 
-/** Creates a DER reader for all of `bytes`. */
-export function openDer(bytes: Uint8Array<ArrayBuffer>, refusal: Refusal): DerReader {
-  return { bytes, at: 0, end: bytes.length, refusal }
-}
-
-/** Returns the tag of the next element without moving the reader, or -1 if no element is left. */
+/** Returns the tag of the next element, or -1 if none is left. */
 export function peekTag(reader: DerReader): number {
   return reader.at < reader.end ? (reader.bytes[reader.at] ?? -1) : -1
 }
@@ -69,29 +71,37 @@ function readLongHeader(reader: DerReader): number {
   return at + length
 }
 
-/**
- * Returns a new reader for the content of the next element, which must have `tag`. The given reader moves past the
- * element.
- */
-export function enter(reader: DerReader, tag: number): DerReader {
+/** Returns the offset of the element's content. */
+export function skipContent(reader: DerReader, tag: number): number {
   const end = readHeader(reader, tag)
-  const inner: DerReader = { bytes: reader.bytes, at: reader.at, end, refusal: reader.refusal }
+  const start = reader.at
   reader.at = end
-  return inner
+  return start
 }
 
-/** Reads the next element, which must have `tag`, and returns its content without copying it. */
+/** Returns the offset of the element's header. */
+export function skipElement(reader: DerReader, tag: number): number {
+  const start = reader.at
+  skipContent(reader, tag)
+  return start
+}
+
 export function readContent(reader: DerReader, tag: number): Uint8Array<ArrayBuffer> {
-  const end = readHeader(reader, tag)
-  const content = reader.bytes.subarray(reader.at, end)
-  reader.at = end
-  return content
+  const start = skipContent(reader, tag)
+  return reader.bytes.subarray(start, reader.at)
 }
 
-/**
- * Restricts the reader to the content of the next element, which must have `tag`. Pass the result to {@link ascend} to
- * leave the element. This does the same as {@link enter} and {@link finish}, without allocating a reader.
- */
+/** Moves past the next element, and returns a new reader for its content. */
+export function enter(reader: DerReader, tag: number): DerReader {
+  const start = skipContent(reader, tag)
+  return openDer(reader.bytes, reader.refusal, start, reader.at)
+}
+
+export function finish(reader: DerReader): void {
+  if (reader.at !== reader.end) throw fault(reader, 'has more elements than its structure allows')
+}
+
+/** Like {@link enter}, but restricts this reader instead of allocating one. Pass the result to {@link ascend}. */
 export function descend(reader: DerReader, tag: number): number {
   const end = readHeader(reader, tag)
   const outer = reader.end
@@ -105,25 +115,27 @@ export function ascend(reader: DerReader, outer: number): void {
   reader.end = outer
 }
 
-/**
- * Skips the next element, which must have `tag`, and returns the offset of its content. The content ends at the
- * reader's new position.
- */
-export function skipContent(reader: DerReader, tag: number): number {
-  const end = readHeader(reader, tag)
+/** Skips a list that has at least one item, and returns the offset of its content. */
+export function skipList(reader: DerReader, tag: number, skipItem: (reader: DerReader) => unknown): number {
+  const outer = descend(reader, tag)
   const start = reader.at
-  reader.at = end
+  do skipItem(reader)
+  while (reader.at < reader.end)
+  ascend(reader, outer)
   return start
 }
 
-/** Throws if the reader has unread bytes. */
-export function finish(reader: DerReader): void {
-  if (reader.at !== reader.end) throw fault(reader, 'has more elements than its structure allows')
+/** Reads all remaining elements. */
+export function readAll<Item>(reader: DerReader, readItem: (reader: DerReader) => Item): readonly Item[] {
+  const items: Item[] = []
+  while (reader.at < reader.end) items.push(readItem(reader))
+  return items
 }
 
-/**
- * Skips one element of any type. For a constructed element, it validates the tags and lengths of all nested elements.
- */
+/** Real certificates need eight levels. */
+const MAX_DEPTH = 16
+
+/** Skips an element of any type. It validates the tags and lengths of all nested elements. */
 export function skipAny(reader: DerReader, depth: number = MAX_DEPTH): void {
   const tag = peekTag(reader)
   if (tag === -1) throw fault(reader, 'ends too early')
@@ -135,4 +147,11 @@ export function skipAny(reader: DerReader, depth: number = MAX_DEPTH): void {
   if (depth === 0) throw fault(reader, 'is nested too deeply')
   const inner = enter(reader, tag)
   while (inner.at < inner.end) skipAny(inner, depth - 1)
+}
+
+/** Whether the bytes from `start` to `end` equal `expected`. It allocates no view of them. */
+export function isElement({ bytes }: DerReader, start: number, end: number, expected: Uint8Array): boolean {
+  if (end - start !== expected.length) return false
+  for (let index = 0; index < expected.length; index += 1) if (bytes[start + index] !== expected[index]) return false
+  return true
 }

@@ -12,10 +12,7 @@ export const GENERALIZED_TIME = 0x18
 export const SEQUENCE = 0x30
 export const SET = 0x31
 
-/** Returns the tag byte of the constructed context-specific element `[number]`, which contains other elements. */
+/** The tag `[number]` of an element that contains other elements. */
 export const explicit = (number: number): number => 0xa0 | number
-/**
- * Returns the tag byte of the primitive context-specific element `[number]`, which replaces the tag of a primitive
- * type.
- */
+/** The tag `[number]` in place of the tag of a primitive type. */
 export const implicit = (number: number): number => 0x80 | number

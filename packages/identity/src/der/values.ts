@@ -1,9 +1,7 @@
 import { type DerReader, fault, peekTag, skipContent } from './reader.ts'
 import { BIT_STRING, BOOLEAN, GENERALIZED_TIME, INTEGER, OBJECT_IDENTIFIER, UTC_TIME } from './tags.ts'
 
-/**
- * Skips an INTEGER, and returns the offset of its content. Throws unless the encoding is minimal (X.690 section 8.3.2).
- */
+/** Returns the offset of the content. The encoding must be minimal (X.690 section 8.3.2). */
 export function skipInteger(reader: DerReader): number {
   const start = skipContent(reader, INTEGER)
   const { bytes, at } = reader
@@ -17,13 +15,12 @@ export function skipInteger(reader: DerReader): number {
   return start
 }
 
-/** Reads an INTEGER, and returns its content bytes without copying them. */
 export function readInteger(reader: DerReader): Uint8Array<ArrayBuffer> {
   const start = skipInteger(reader)
   return reader.bytes.subarray(start, reader.at)
 }
 
-/** Reads an INTEGER from 0 to 127, such as a version or a path length. Throws for any other value. */
+/** Reads an INTEGER from 0 to 127, such as a version or a path length. */
 export function readSmallInteger(reader: DerReader): number {
   const start = skipContent(reader, INTEGER)
   const value = reader.bytes[start] ?? 0
@@ -31,7 +28,7 @@ export function readSmallInteger(reader: DerReader): number {
   return value
 }
 
-/** Reads a BOOLEAN. DER allows only the bytes 0x00 and 0xFF (X.690 section 11.1). */
+/** DER allows only the bytes 0x00 and 0xFF (X.690 section 11.1). */
 export function readBoolean(reader: DerReader): boolean {
   const start = skipContent(reader, BOOLEAN)
   const value = reader.bytes[start]
@@ -40,20 +37,14 @@ export function readBoolean(reader: DerReader): boolean {
   return value === 0xff
 }
 
-/**
- * Reads an optional `BOOLEAN DEFAULT FALSE`, and returns false if it is absent. An explicit false is refused, because
- * DER omits default values (X.690 section 11.5).
- */
+/** Reads a `BOOLEAN DEFAULT FALSE`. An explicit false is refused, because DER omits defaults (X.690 section 11.5). */
 export function readDefaultFalse(reader: DerReader): boolean {
   if (peekTag(reader) !== BOOLEAN) return false
   if (!readBoolean(reader)) throw fault(reader, 'encodes a default value, which DER forbids')
   return true
 }
 
-/**
- * Skips a BIT STRING that has no unused bits, and returns the offset of its first data byte. The data ends at the
- * reader's new position.
- */
+/** Skips a BIT STRING that has no unused bits, and returns the offset of its data. */
 export function skipBitString(reader: DerReader): number {
   const start = skipContent(reader, BIT_STRING)
   if (reader.at === start || reader.bytes[start] !== 0)
@@ -61,7 +52,7 @@ export function skipBitString(reader: DerReader): number {
   return start + 1
 }
 
-/** Skips a BIT STRING that may have unused bits. Give `tag` if the string has an implicit tag. */
+/** Skips a BIT STRING that may have unused bits. */
 export function skipBits(reader: DerReader, tag: number = BIT_STRING): void {
   const start = skipContent(reader, tag)
   if (reader.at === start || (reader.bytes[start] ?? 0) > 7) throw fault(reader, 'has a malformed bit string')
@@ -88,10 +79,7 @@ export function readNamedBits(reader: DerReader): number {
   return bits
 }
 
-/**
- * Skips an OBJECT IDENTIFIER, and returns the offset of its content. Throws unless the encoding is minimal. It also
- * throws for arcs above about 2^42, which do not occur in the documents that this package reads.
- */
+/** Returns the offset of the content. It refuses a padded arc, and one above about 2^42, which no real document has. */
 export function skipOid(reader: DerReader, tag: number = OBJECT_IDENTIFIER): number {
   const start = skipContent(reader, tag)
   const { bytes, at } = reader
@@ -117,17 +105,15 @@ export function formatOid(bytes: Uint8Array, start: number, end: number): string
     arc = arc * 128 + (byte & 0x7f)
     if (byte >= 0x80) continue
     if (text === '') {
+      // The first number holds two arcs.
       const root = Math.min(Math.trunc(arc / 40), 2)
       text = `${root}.${arc - root * 40}`
-    } else {
-      text += `.${arc}`
-    }
+    } else text += `.${arc}`
     arc = 0
   }
   return text
 }
 
-/** Reads an OBJECT IDENTIFIER, and returns it in dotted form. */
 export function readOid(reader: DerReader): string {
   const start = skipOid(reader)
   return formatOid(reader.bytes, start, reader.at)
@@ -136,7 +122,7 @@ export function readOid(reader: DerReader): string {
 // Marks invalid digits. It is larger than any sum of valid fields, so one comparison detects it.
 const NO_DIGITS = 100_000_000
 
-/** Parses two decimal digits. Returns {@link NO_DIGITS} if a character is not a digit. */
+/** Parses two decimal digits. */
 function pair(bytes: Uint8Array, at: number): number {
   const high = (bytes[at] ?? 0) - 0x30
   const low = (bytes[at + 1] ?? 0) - 0x30
@@ -173,10 +159,7 @@ export function readTime(reader: DerReader): number {
   return ((daysTo(year, month, day) * 24 + hour) * 60 + minute) * 60_000 + second * 1000
 }
 
-/**
- * Returns the number of days from 1 January 1970 to a Gregorian date. The calculation starts each year in March. It is
- * ten times as fast as using `Date`.
- */
+/** Returns the days since 1970, ten times as fast as `Date`. The calculation starts each year in March. */
 function daysTo(year: number, month: number, day: number): number {
   const years = month > 2 ? year : year - 1
   const months = month > 2 ? month - 3 : month + 9

@@ -1,5 +1,7 @@
+// Writes DER. A function `encode…` returns new bytes. A function `write…` fills `out` from the offset `at`, and returns
+// the offset after its bytes.
+
 import { checkBytes } from '@leastwise/base'
-import { allocate } from './page.ts'
 import {
   BIT_STRING,
   BOOLEAN,
@@ -11,15 +13,34 @@ import {
   UTC_TIME,
 } from './tags.ts'
 
-const SMALL = 48
+// Several documents share one buffer. A separate buffer for each document would add about 10% to the time of parsing
+// it, and as much again for garbage collection. Sharing is safe because all these documents are public. A retained
+// document keeps at most one page in memory.
+const PAGE_BYTES = 8 * 1024
+let page = new Uint8Array(PAGE_BYTES)
+let used = 0
 
-/** Returns the size of the length field for a content of `length` bytes. */
+/**
+ * Returns `length` zero bytes that no other caller gets. The underlying buffer may be shared with other documents, so
+ * use it only for data that is not secret.
+ */
+export function allocate(length: number): Uint8Array<ArrayBuffer> {
+  if (length > PAGE_BYTES / 4) return new Uint8Array(length)
+  // The page has length 0 if its buffer was transferred.
+  if (used + length > page.length) {
+    page = new Uint8Array(PAGE_BYTES)
+    used = 0
+  }
+  const place = page.subarray(used, used + length)
+  used += length
+  return place
+}
+
 const lengthBytesOf = (length: number): number => (length < 0x80 ? 1 : length < 0x100 ? 2 : length < 0x10000 ? 3 : 4)
 
 /** Returns the total size of a DER element whose content has `length` bytes. */
 export const elementLength = (length: number): number => 1 + lengthBytesOf(length) + length
 
-/** Writes the tag and the length of a DER element into `out` at the offset `at`. Returns the offset for the content. */
 export function writeHeader(out: Uint8Array, at: number, tag: number, length: number): number {
   const count = lengthBytesOf(length) - 1
   out[at] = tag
@@ -28,21 +49,21 @@ export function writeHeader(out: Uint8Array, at: number, tag: number, length: nu
   return at + 2 + count
 }
 
-/** Copies `bytes` into `out` at the offset `at`, and returns the offset after them. */
+/** Up to this size, a loop is faster than a native copy. */
+const SMALL = 48
+
 export function writeBytes(out: Uint8Array, at: number, bytes: Uint8Array): number {
-  // For a few bytes, a loop is faster than a native copy.
   if (bytes.length > SMALL) out.set(bytes, at)
   else for (let index = 0; index < bytes.length; index += 1) out[at + index] = bytes[index] ?? 0
   return at + bytes.length
 }
 
-/** Writes ASCII text into `out` at the offset `at`, and returns the offset after it. */
+/** The text must be ASCII. */
 export function writeText(out: Uint8Array, at: number, text: string): number {
   for (let index = 0; index < text.length; index += 1) out[at + index] = text.charCodeAt(index)
   return at + text.length
 }
 
-/** Encodes a DER element with this tag, whose content is the concatenation of the parts. */
 export function encodeElement(tag: number, ...parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   let length = 0
   for (const part of parts) length += part.length
@@ -52,10 +73,7 @@ export function encodeElement(tag: number, ...parts: readonly Uint8Array[]): Uin
   return out
 }
 
-/**
- * Encodes the outer SEQUENCE of a certificate, request or CRL: the signed part, the algorithm, and the signature as a
- * BIT STRING.
- */
+/** Encodes a certificate, a request or a CRL from its signed part. */
 export function encodeSigned(tbs: Uint8Array, algorithm: Uint8Array, signature: Uint8Array): Uint8Array<ArrayBuffer> {
   checkBytes('the result of signer.sign', signature)
   const bits = 1 + signature.length
@@ -70,11 +88,10 @@ export function encodeSigned(tbs: Uint8Array, algorithm: Uint8Array, signature: 
   return out
 }
 
-/** Encodes a DER SEQUENCE of the already encoded parts. */
 export const encodeSequence = (...parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> =>
   encodeElement(SEQUENCE, ...parts)
 
-/** The DER encoding of BOOLEAN true. False is never needed, because it is a default value, which DER omits. */
+/** False is never needed, because it is a default value, which DER omits. */
 export const TRUE: Uint8Array<ArrayBuffer> = encodeElement(BOOLEAN, Uint8Array.of(0xff))
 
 /** Encodes a non-negative DER INTEGER. `bytes` is the number in big-endian order, without leading zero bytes. */
@@ -82,25 +99,20 @@ export function encodeUnsigned(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   return (bytes[0] ?? 0) < 0x80 ? encodeElement(INTEGER, bytes) : encodeElement(INTEGER, Uint8Array.of(0), bytes)
 }
 
-/** Encodes bytes as a DER BIT STRING without unused bits. */
 export const encodeBitString = (bytes: Uint8Array): Uint8Array<ArrayBuffer> =>
   encodeElement(BIT_STRING, Uint8Array.of(0), bytes)
 
-/** Encodes a DER OCTET STRING whose content is the concatenation of the parts. */
 export const encodeOctets = (...parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> =>
   encodeElement(OCTET_STRING, ...parts)
 
-/** Encodes ASCII text as a DER string with this tag. Throws a `RangeError` for 128 or more characters. */
+/** The text must be ASCII. */
 export function encodeText(tag: number, text: string): Uint8Array<ArrayBuffer> {
   if (text.length >= 0x80) throw new RangeError('a string in a certificate must be shorter than 128 characters')
   const out = new Uint8Array(2 + text.length)
-  out[0] = tag
-  out[1] = text.length
-  writeText(out, 2, text)
+  writeText(out, writeHeader(out, 0, tag, text.length), text)
   return out
 }
 
-/** Encodes a DER OBJECT IDENTIFIER from its dotted form. */
 export function encodeOid(dotted: string): Uint8Array<ArrayBuffer> {
   const [root = 0, branch = 0, ...arcs] = dotted.split('.').map(Number)
   const content = [root * 40 + branch, ...arcs].flatMap((arc) => {
@@ -117,14 +129,10 @@ function writePair(out: Uint8Array, at: number, value: number): number {
   return at + 2
 }
 
-/**
- * Encodes epoch milliseconds as a UTCTime, or from 2050 as a GeneralizedTime (RFC 5280 section 4.1.2.5). Fractions of a
- * second are dropped.
- */
+/** Encodes epoch milliseconds in whole seconds. The year has two digits before 2050 (RFC 5280 section 4.1.2.5). */
 export function encodeTime(instant: number): Uint8Array<ArrayBuffer> {
   const time = new Date(instant)
   const year = time.getUTCFullYear()
-  // RFC 5280 writes the years from 1950 to 2049 with two digits, and later years with four.
   if (!(year >= 1950 && year <= 9999))
     throw new RangeError('a time in a certificate or a CRL must be in the years 1950 to 9999')
   const long = year >= 2050

@@ -22,8 +22,7 @@ import {
   encodeUnsigned,
   TRUE,
 } from '../der/writer.ts'
-import { encodeCritical, encodeExtension } from '../issuing/leaf-profile.ts'
-import { CA_KEY_USAGE } from '../issuing/new-certificate.ts'
+import { CA_KEY_USAGE, encodeCritical, encodeExtension } from '../issuing/new-certificate.ts'
 import type { TrustDomain } from '../spiffe/spiffe-id.ts'
 
 /**

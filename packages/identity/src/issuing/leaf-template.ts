@@ -1,18 +1,21 @@
-// Encodes the signed part of a node's certificate. For speed, the common fields are encoded once as a template. Only
-// the public key comes from the request, so a node cannot choose its names or its role.
+// Encodes the signed part of a node's certificate, as Docker Swarm does. For speed, all that the nodes of one role,
+// cluster and zone have in common is encoded once, as a template with placeholders.
 
-import type { AltName } from '../certificate/alt-names.ts'
+import { concatBytes } from '@leastwise/base'
+import { type AltName, DNS_NAME, URI } from '../certificate/alt-names.ts'
+import { CLIENT_AUTH, SERVER_AUTH } from '../certificate/extensions.ts'
 import type { NameConstraints } from '../certificate/name-constraints.ts'
-import { encodeNodeSubject, type NodeSubject, nodeName } from '../certificate/node-identity.ts'
-import { nodeDomain, nodeNames } from '../certificate/node-names.ts'
+import { encodeNodeSubject, type NodeSubject, nodeName, type Role } from '../certificate/node-identity.ts'
+import { CA_NAME, nodeDomain, nodeNames } from '../certificate/node-names.ts'
 import type { Validity } from '../certificate/validity.ts'
 import type { Zone } from '../certificate/zone.ts'
-import { allocate } from '../der/page.ts'
 import { explicit, SEQUENCE } from '../der/tags.ts'
 import {
+  allocate,
   elementLength,
   encodeElement,
   encodeSequence,
+  encodeText,
   encodeTime,
   encodeUnsigned,
   writeBytes,
@@ -24,108 +27,96 @@ import type { NodeKeyType } from '../key-types.ts'
 import type { SpiffeId } from '../spiffe/spiffe-id.ts'
 import { isNamePermitted } from '../verifying/name-constraints-match.ts'
 import {
-  CONSTANT_EXTENSIONS,
   encodeAltNames,
+  encodeLeafUsages,
   encodeSubjectKeyId,
-  KEY_USAGE_AT,
-  lastAltNameLength,
+  KEY_ID_BYTES,
+  SERIAL_BYTES,
   SIGNING_ALONE,
-} from './leaf-profile.ts'
-import { SERIAL_BYTES, VERSION_3 } from './new-certificate.ts'
+  VERSION_3,
+} from './new-certificate.ts'
 
-/**
- * A pre-encoded TBSCertificate for all node certificates of one authority, role and cluster. It has placeholders for
- * the fields that differ between certificates.
- */
-export interface LeafTemplate {
-  /** The encoded version, serial number placeholder, signature algorithm and issuer. */
-  readonly head: Uint8Array
-  /** The encoded subject, which ends with the node id. */
-  readonly subject: Uint8Array
-  /** The encoded extensions. The three following fields are offsets into these bytes. */
-  readonly tail: Uint8Array
-  readonly usageAt: number
-  readonly keyIdAt: number
-  readonly nodeNameAt: number
-  /**
-   * A cache of the last encoded validity period. Times are in whole seconds, so consecutive certificates often share
-   * it.
-   */
-  validity: EncodedValidity | null
-}
-
-interface EncodedValidity extends Validity {
-  readonly der: Uint8Array
-}
-
-/** The fields of a certificate template that come from the issuing CA. */
+/** What an issuer contributes to each of its certificates. The bytes are DER. */
 export interface IssuerParts {
   readonly algorithmDer: Uint8Array
   readonly authorityKeyId: Uint8Array
   readonly issuer: Uint8Array
-  /** The issuer's restrictions on the names in the certificates that it issues. `null` if there are none. */
   readonly nameConstraints: NameConstraints | null
 }
 
-/**
- * The subject of a node's certificate, with the node's zone. All nodes with the same role, cluster and zone share a
- * template.
- */
 export interface LeafSubject extends NodeSubject {
   readonly zone?: Zone
 }
 
-/** The fields that differ between the certificates of one {@link LeafTemplate}. */
-export interface LeafParts extends Validity {
-  /** The serial number, with {@link SERIAL_BYTES} bytes. The first byte must be between 1 and 0x7f. */
-  readonly serial: Uint8Array
-  readonly nodeId: string
-  /** The public key as DER SubjectPublicKeyInfo. */
-  readonly publicKey: Uint8Array
-  readonly keyType: NodeKeyType
-  /**
-   * The subject key identifier. Only its first {@link KEY_ID_BYTES} bytes are used, and it must have at least that
-   * many.
-   */
-  readonly keyId: Uint8Array
+interface LeafTemplate {
+  /** The version, the serial number, the signature algorithm and the issuer. */
+  readonly head: Uint8Array
+  /** It ends with the node id. */
+  readonly subject: Uint8Array
+  /** The extensions. The next three fields are offsets into them. */
+  readonly tail: Uint8Array
+  readonly usageAt: number
+  readonly keyIdAt: number
+  readonly nodeNameAt: number
+  /** That of the last certificate. Times are in whole seconds, so the next one often shares it. */
+  validity: (Validity & { readonly der: Uint8Array }) | null
 }
 
-export const KEY_ID_BYTES = 20
-const NODE_ID_LENGTH = 25
+/** Throws `GRANT_OUTSIDE_ISSUER` if the issuer's name constraints forbid the node's names. */
+export type TemplateSource = (subject: LeafSubject, spiffeId?: SpiffeId) => LeafTemplate
 
-// A placeholder for the serial number. A serial number starts with a byte from 1 to 0x7f, so its encoding has a fixed
-// length.
+/** Keeps the last template of each role. That is enough, because an issuer normally serves one cluster. */
+export function templatesOf(parts: IssuerParts): TemplateSource {
+  const lastOfRole = new Map<Role, { clusterId: string; zone: Zone | undefined; template: LeafTemplate }>()
+  return (subject, spiffeId) => {
+    // A SPIFFE ID has no placeholder, so its template serves one certificate.
+    if (spiffeId !== undefined) return compileLeaf(parts, subject, spiffeId)
+    const { role, clusterId, zone } = subject
+    const last = lastOfRole.get(role)
+    if (last?.clusterId === clusterId && last.zone === zone) return last.template
+    const template = compileLeaf(parts, subject)
+    lastOfRole.set(role, { clusterId, zone, template })
+    return template
+  }
+}
+
+const NODE_ID_LENGTH = 25
+/** digitalSignature and keyEncipherment. */
+const SIGNING_AND_ENCRYPTING = /* @__PURE__ */ Uint8Array.of(5, 0xa0)
+const USAGES = /* @__PURE__ */ encodeLeafUsages(SIGNING_AND_ENCRYPTING, [SERVER_AUTH, CLIENT_AUTH])
+/** The key usage is the first extension. Its headers and its critical flag take this many bytes. */
+const KEY_USAGE_AT = 14
+// `drawSerial` gives each serial number the length of this placeholder.
 const SERIAL = encodeUnsigned(new Uint8Array(SERIAL_BYTES).fill(1))
 const SERIAL_AT = VERSION_3.length + SERIAL.length - SERIAL_BYTES
 
-/**
- * Pre-encodes the fields that all node certificates of one authority, role and cluster have in common.
- *
- * @param subject - Any node with that role and cluster.
- * @param spiffeId - If it is given, the template is valid for one certificate only.
- * @throws {@link IdentityError} `GRANT_OUTSIDE_ISSUER` if the issuer's name constraints forbid the names.
- */
-export function compileLeaf(parts: IssuerParts, subject: LeafSubject, spiffeId?: SpiffeId): LeafTemplate {
-  const needsDomain = parts.nameConstraints !== null || subject.zone !== undefined
+function compileLeaf(parts: IssuerParts, subject: LeafSubject, spiffeId?: SpiffeId): LeafTemplate {
+  const { algorithmDer, authorityKeyId, issuer, nameConstraints } = parts
+  if (nameConstraints !== null && !isSubjectPermitted(nameConstraints, subject, spiffeId))
+    throw new IdentityError(
+      'GRANT_OUTSIDE_ISSUER',
+      'the name constraints of the issuer forbid the cluster, role, zone or trust domain of the grant; use an issuer that permits it',
+    )
+
+  // In Docker, the node's DNS name is its bare id.
+  const needsDomain = nameConstraints !== null || subject.zone !== undefined
   const domain = needsDomain ? nodeDomain(subject.clusterId, subject.zone) : ''
-  checkGrant(parts.nameConstraints, subject, spiffeId)
-  const { algorithmDer, authorityKeyId, issuer } = parts
-  const head = new Uint8Array(VERSION_3.length + SERIAL.length + algorithmDer.length + issuer.length)
-  let at = writeBytes(head, 0, VERSION_3)
-  at = writeBytes(head, at, SERIAL)
-  at = writeBytes(head, at, algorithmDer)
-  writeBytes(head, at, issuer)
-  const keyId = encodeSubjectKeyId(new Uint8Array(KEY_ID_BYTES))
-  const altNames = encodeAltNames(subject, domain, spiffeId)
-  const tail = encodeElement(explicit(3), encodeSequence(CONSTANT_EXTENSIONS, keyId, authorityKeyId, altNames))
-  const extensionsLength = CONSTANT_EXTENSIONS.length + keyId.length + authorityKeyId.length + altNames.length
+  const dnsNames = nodeNames(subject, domain).map((name) => encodeText(DNS_NAME, name))
+  // A SPIFFE ID comes first, so that it does not change the node id's offset from the end.
+  const uris = spiffeId === undefined ? [] : [encodeElement(URI, new TextEncoder().encode(spiffeId))]
+  const altNames = encodeAltNames([...uris, ...dnsNames])
+  const bytesAfterNodeId = domain.length + (subject.role === 'manager' ? elementLength(CA_NAME.length) : 0)
+
+  const extensions = [...USAGES, encodeSubjectKeyId(new Uint8Array(KEY_ID_BYTES)), authorityKeyId, altNames]
+  const extensionsLength = extensions.reduce((sum, { length }) => sum + length, 0)
+  const tail = encodeElement(explicit(3), encodeSequence(...extensions))
   return {
-    head,
+    head: concatBytes([VERSION_3, SERIAL, algorithmDer, issuer]),
     subject: encodeNodeSubject(subject),
     tail,
     usageAt: tail.length - extensionsLength + KEY_USAGE_AT,
     keyIdAt: tail.length - altNames.length - authorityKeyId.length - KEY_ID_BYTES,
-    nodeNameAt: tail.length - lastAltNameLength(subject.role, domain) - NODE_ID_LENGTH,
+    nodeNameAt: tail.length - bytesAfterNodeId - NODE_ID_LENGTH,
     validity: null,
   }
 }
@@ -139,12 +130,14 @@ export function isSubjectPermitted(constraints: NameConstraints, subject: LeafSu
   return names.every((name) => isNamePermitted(name, constraints))
 }
 
-function checkGrant(constraints: NameConstraints | null, subject: LeafSubject, spiffeId?: SpiffeId): void {
-  if (constraints === null || isSubjectPermitted(constraints, subject, spiffeId)) return
-  throw new IdentityError(
-    'GRANT_OUTSIDE_ISSUER',
-    'the name constraints of the issuer forbid the cluster, role, zone or trust domain of the grant; use an issuer that permits it',
-  )
+/** What differs between the certificates of one template. */
+interface LeafParts extends Validity {
+  readonly serial: Uint8Array
+  readonly nodeId: string
+  readonly publicKey: Uint8Array
+  readonly keyType: NodeKeyType
+  /** It begins with the key identifier. */
+  readonly keyHash: Uint8Array
 }
 
 /** Fills in a template, and returns the TBSCertificate (RFC 5280 section 4.1.1.1) of one node as a new array. */
@@ -161,8 +154,9 @@ export function encodeLeaf(template: LeafTemplate, parts: LeafParts): Uint8Array
   writeText(out, at - NODE_ID_LENGTH, parts.nodeId)
   at = writeBytes(out, at, parts.publicKey)
   writeBytes(out, at, tail)
+  // An Ed25519 key cannot encrypt (RFC 9295 section 3).
   if (parts.keyType === 'ed25519') writeBytes(out, at + template.usageAt, SIGNING_ALONE)
-  for (let index = 0; index < KEY_ID_BYTES; index += 1) out[at + template.keyIdAt + index] = parts.keyId[index] ?? 0
+  for (let index = 0; index < KEY_ID_BYTES; index += 1) out[at + template.keyIdAt + index] = parts.keyHash[index] ?? 0
   writeText(out, at + template.nodeNameAt, parts.nodeId)
   return out
 }

@@ -1,8 +1,29 @@
+// Checks that a signer has the private key that it is meant to have.
+
 import { equalBytes, isVerified } from '@leastwise/base'
 import { signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import { IdentityError } from '../errors.ts'
 import type { KeyType } from '../key-types.ts'
 import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
+
+// No certificate, request or handshake begins with these bytes.
+const PROBE = /* @__PURE__ */ new TextEncoder().encode('leastwise: does this key belong to this certificate')
+
+const isSameKey = (one: VerificationKey, other: VerificationKey): boolean =>
+  one.keyType === other.keyType && equalBytes(one.publicKey, other.publicKey)
+
+/** Lets the signer sign a fixed text, and verifies that with the certificate's key. */
+export async function isKeyOf(
+  signer: Signer,
+  certificate: VerificationKey,
+  verifier: SignatureVerifier,
+): Promise<boolean> {
+  const algorithm = signatureAlgorithmOf(certificate.keyType)
+  return (
+    isSameKey(signer, certificate) &&
+    isVerified(await verifier.verify(certificate, algorithm, PROBE, await signer.sign(PROBE)))
+  )
+}
 
 /** A verifier cannot tell a wrong key from another encoding or hash, which are the defaults of some KMSs. */
 export const invalidSignature = (keyType: KeyType): IdentityError =>
@@ -13,7 +34,7 @@ export const invalidSignature = (keyType: KeyType): IdentityError =>
 
 /** Returns the error for a signer that `isKeyOf` has refused. */
 export const keyMismatch = (signer: Signer, certificate: VerificationKey): IdentityError =>
-  signer.keyType === certificate.keyType && equalBytes(signer.publicKey, certificate.publicKey)
+  isSameKey(signer, certificate)
     ? invalidSignature(certificate.keyType)
     : new IdentityError(
         'AUTHORITY_KEY_MISMATCH',

@@ -1,9 +1,8 @@
 import { ANYTHING, having, type Rules, readOptions, tagOf, toBytes } from '@leastwise/base'
-import { SCALAR_BYTES, skipPublicKey } from '../certificate/algorithms.ts'
-import { encodeEcdsaSignature } from '../certificate/ecdsa-signature.ts'
+import { encodeEcdsaSignature, skipPublicKey } from '../certificate/algorithms.ts'
 import { finish, openDer } from '../der/reader.ts'
 import { IdentityError } from '../errors.ts'
-import type { KeyType } from '../key-types.ts'
+import { CURVES, type KeyType, MAX_RSA_BYTES, MIN_RSA_BYTES } from '../key-types.ts'
 import type { Signer } from '../ports.ts'
 
 /** A signature algorithm in the form that Web Crypto's `sign` takes. */
@@ -12,9 +11,7 @@ export interface SubtleSigningAlgorithm {
   readonly hash?: 'SHA-256' | 'SHA-384' | 'SHA-512'
 }
 
-/**
- * The method `sign` of a Web Crypto `SubtleCrypto`. The provider can be the platform, a PKCS #11 token, or any other.
- */
+/** The method `sign` of a Web Crypto provider, such as the platform or a PKCS #11 token. */
 export interface SubtleSigning<Key> {
   readonly sign: (algorithm: SubtleSigningAlgorithm, key: Key, data: Uint8Array<ArrayBuffer>) => Promise<ArrayBuffer>
 }
@@ -40,29 +37,6 @@ const ALGORITHMS: Readonly<Record<KeyType, SubtleSigningAlgorithm>> = {
   p521: { name: 'ECDSA', hash: 'SHA-512' },
   ed25519: { name: 'Ed25519' },
   rsa: { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' },
-}
-
-const ED25519_BYTES = 64
-const MIN_RSA_BYTES = 256
-const MAX_RSA_BYTES = 1024
-
-const refused = (problem: string, options?: ErrorOptions): IdentityError =>
-  new IdentityError('SIGNER_FAILED', `${problem}; check that it is reachable and may use the key`, options)
-
-/** Validates and copies bytes. Web Crypto returns its results as an `ArrayBuffer`. */
-const copyOf = (name: string, bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(toBytes(name, bytes))
-
-function signatureOf(keyType: KeyType, raw: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
-  const fits =
-    keyType === 'rsa'
-      ? raw.length >= MIN_RSA_BYTES && raw.length <= MAX_RSA_BYTES
-      : raw.length === (keyType === 'ed25519' ? ED25519_BYTES : 2 * SCALAR_BYTES[keyType])
-  if (!fits)
-    throw refused(`the key provider returned ${raw.length} bytes, which is the wrong signature length for its key`)
-  if (keyType === 'rsa' || keyType === 'ed25519') return raw
-  const der = encodeEcdsaSignature(raw)
-  if (der === null) throw refused('the key provider returned a signature of zeros')
-  return der
 }
 
 /**
@@ -115,4 +89,25 @@ export function webCryptoSigner<Key>(parts: WebCryptoSignerParts<Key>): Signer {
       return signatureOf(keyType, new Uint8Array(raw))
     },
   }
+}
+
+const refused = (problem: string, options?: ErrorOptions): IdentityError =>
+  new IdentityError('SIGNER_FAILED', `${problem}; check that it is reachable and may use the key`, options)
+
+/** Validates and copies bytes. Web Crypto returns its results as an `ArrayBuffer`. */
+const copyOf = (name: string, bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(toBytes(name, bytes))
+
+const ED25519_SIGNATURE_BYTES = 64
+
+function signatureOf(keyType: KeyType, raw: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
+  const fits =
+    keyType === 'rsa'
+      ? raw.length >= MIN_RSA_BYTES && raw.length <= MAX_RSA_BYTES
+      : raw.length === (keyType === 'ed25519' ? ED25519_SIGNATURE_BYTES : 2 * CURVES[keyType].size)
+  if (!fits)
+    throw refused(`the key provider returned ${raw.length} bytes, which is the wrong signature length for its key`)
+  if (keyType === 'rsa' || keyType === 'ed25519') return raw
+  const der = encodeEcdsaSignature(raw)
+  if (der === null) throw refused('the key provider returned a signature of zeros')
+  return der
 }

@@ -1,8 +1,10 @@
+// PEM in the canonical form of RFC 7468 section 3: lines of 64 characters that end in LF, no headers, and no text around
+// the blocks. So formatting a parsed block gives the same bytes. `pem-file.ts` converts other forms to this one.
+
 import { decodeBase64, encodeBase64 } from '@leastwise/base'
 import type { Refusal } from '../der/reader.ts'
 import { IdentityError } from '../errors.ts'
 
-/** The label in the BEGIN and END lines of a PEM block. */
 export type PemLabel = 'CERTIFICATE' | 'CERTIFICATE REQUEST' | 'X509 CRL'
 
 const encoder = new TextEncoder()
@@ -17,9 +19,6 @@ const scratch = new Uint8Array(SCRATCH_BYTES)
 // One UTF-16 code unit of a string takes at most this many bytes in UTF-8.
 const MAX_UNIT_BYTES = 3
 
-/**
- * Formats DER as one PEM block in the canonical form of RFC 7468 section 3: lines of 64 characters, each ending in LF.
- */
 export function formatPem(label: PemLabel, der: Uint8Array): string {
   const letters = encodeBase64(der)
   const lines = [`-----BEGIN ${label}-----`]
@@ -28,10 +27,7 @@ export function formatPem(label: PemLabel, der: Uint8Array): string {
   return lines.join('\n')
 }
 
-/**
- * Whether `input` should be parsed as PEM: it is a string, or it starts with a dash. A DER structure never starts with
- * a dash.
- */
+/** DER never starts with a dash. */
 export const isPem = (input: string | Uint8Array): boolean => typeof input === 'string' || input[0] === DASH
 
 /**
@@ -60,12 +56,7 @@ const startsWith = (bytes: Uint8Array, at: number, expected: Uint8Array): boolea
   return true
 }
 
-/**
- * Parses one or more PEM blocks, and returns the DER of each in order. Only the canonical form is accepted: no headers,
- * no surrounding text, no CRLF, and no other line width. So formatting the result gives the same bytes.
- *
- * @throws {@link IdentityError} with the code in `refusal` for any other input, including empty input.
- */
+/** Returns the DER of each block. There must be at least one. */
 export function parsePem(label: PemLabel, text: Uint8Array, refusal: Refusal): readonly Uint8Array<ArrayBuffer>[] {
   const { begin, end } = BOUNDARIES[label]
   const refused = (problem: string): IdentityError =>

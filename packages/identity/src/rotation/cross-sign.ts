@@ -8,8 +8,13 @@ import { encodeElement, encodeOctets, encodeSequence, encodeUnsigned, TRUE } fro
 import { IdentityError } from '../errors.ts'
 import { verifyCrossSigned } from '../external/verify-cross-signed.ts'
 import { CERTIFICATE, MILLISECONDS, SIGNER } from '../helpers/rules.ts'
-import { encodeCritical, encodeExtension } from '../issuing/leaf-profile.ts'
-import { CA_KEY_USAGE, serialFrom, signCertificate } from '../issuing/new-certificate.ts'
+import {
+  CA_KEY_USAGE,
+  encodeCritical,
+  encodeExtension,
+  serialFrom,
+  signCertificate,
+} from '../issuing/new-certificate.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'
 import { mayVouchForRoots, validTimeOf } from './check-target.ts'
 

@@ -1,8 +1,7 @@
 import type { Certificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
-import { parseSpiffeId, type SpiffeId, spiffeIdOf, spiffePathOf, type TrustDomain, trustDomainOf } from './spiffe-id.ts'
+import { isSpiffeId, type SpiffeId, spiffeIdOf, spiffePathOf, type TrustDomain, trustDomainOf } from './spiffe-id.ts'
 
-/** The URIs among the alternative names. */
 const urisOf = ({ altNames }: Certificate): readonly string[] =>
   altNames.flatMap((name) => (name.kind === 'uri' ? [name.value] : []))
 
@@ -23,35 +22,17 @@ const invalid = (problem: string): IdentityError =>
     `peer certificate ${problem}; present an X509-SVID with the SPIFFE ID of one workload`,
   )
 
-/**
- * Returns the SPIFFE ID of a leaf, or `null` if it has no URI. It does not check whether the issuer may sign that ID.
- *
- * @throws {@link IdentityError} `PEER_SPIFFE_ID_INVALID` if it carries several URIs, or one that is not the SPIFFE ID
- * of a workload.
- * @see X509-SVID sections 2 and 5.2
- */
+/** Returns `null` for a leaf without a URI (X509-SVID sections 2 and 5.2). It does not check the leaf's issuer. */
 export function spiffeIdOfLeaf(leaf: Certificate): SpiffeId | null {
   const [uri, ...more] = urisOf(leaf)
   if (uri === undefined) return null
   if (more.length > 0) throw invalid('names more than one URI')
-  let id: SpiffeId
-  try {
-    id = parseSpiffeId(uri)
-  } catch (error) {
-    if (error instanceof IdentityError) throw invalid('names a URI that is not a SPIFFE ID')
-    throw error
-  }
-  if (spiffePathOf(id) === '') throw invalid('names a trust domain and no workload')
-  return id
+  if (!isSpiffeId(uri)) throw invalid('names a URI that is not a SPIFFE ID')
+  if (spiffePathOf(uri) === '') throw invalid('names a trust domain and no workload')
+  return uri
 }
 
-/**
- * Returns the SPIFFE ID of a leaf certificate, which must belong to `domain`. Returns `null` if the certificate has
- * none.
- *
- * @throws {@link IdentityError} `PEER_SPIFFE_ID_INVALID` as in {@link spiffeIdOfLeaf}, `PEER_WRONG_TRUST_DOMAIN` if the
- *   ID belongs to another trust domain.
- */
+/** Like {@link spiffeIdOfLeaf}, but the ID must belong to `domain`. */
 export function spiffeIdWithin(domain: TrustDomain, leaf: Certificate): SpiffeId | null {
   const id = spiffeIdOfLeaf(leaf)
   if (id !== null && trustDomainOf(id) !== domain) {

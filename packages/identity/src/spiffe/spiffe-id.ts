@@ -13,13 +13,10 @@ export type SpiffeId = string & { readonly [spiffeId]: true }
 /** The validated name of a SPIFFE trust domain, such as `prod.example.com`. {@link parseTrustDomain} returns it. */
 export type TrustDomain = string & { readonly [trustDomain]: true }
 
-/**
- * The maximum length of a SPIFFE ID. Every implementation must support this length, and should not exceed it (SPIFFE-ID
- * section 2.3).
- */
+/** Every implementation must support this length, and should not exceed it (SPIFFE-ID section 2.3). */
 // Limit: SPIFFE ID. Beyond it: `SPIFFE_ID_MALFORMED`.
 export const MAX_SPIFFE_ID_BYTES = 2048
-/** The maximum length of a trust domain's name, which is the limit for the host of a URI (SPIFFE-ID section 2.3). */
+/** This is the limit for the host of a URI (SPIFFE-ID section 2.3). */
 // Limit: name of a trust domain. Beyond it: `TRUST_DOMAIN_MALFORMED`.
 export const MAX_TRUST_DOMAIN_BYTES = 255
 
@@ -32,7 +29,7 @@ export const isTrustDomain = (text: string): boolean => text.length <= MAX_TRUST
 // Relative segments are refused, because code that resolves them would read one ID as another.
 const isSegment = (text: string): boolean => SEGMENT.test(text) && text !== '.' && text !== '..'
 
-export function isSpiffeId(text: string): boolean {
+export function isSpiffeId(text: string): text is SpiffeId {
   const fits = text.length <= MAX_SPIFFE_ID_BYTES && text.startsWith(SCHEME)
   const [domain = '', ...segments] = fits ? text.slice(SCHEME.length).split('/') : []
   return isTrustDomain(domain) && segments.every(isSegment)
@@ -88,13 +85,12 @@ export function parseSpiffeId(text: string): SpiffeId {
       `text is not a SPIFFE ID of at most ${MAX_SPIFFE_ID_BYTES} bytes; write spiffe://trust-domain/path, the path in segments of letters, digits, dots, dashes and underscores`,
     )
   }
-  return text as SpiffeId
+  return text
 }
 
 /** Returns the SPIFFE ID of a trust domain itself, which has no path. */
 export const spiffeIdOf = (domain: TrustDomain): SpiffeId => `${SCHEME}${domain}` as SpiffeId
 
-/** Returns the trust domain of a SPIFFE ID. */
 export function trustDomainOf(id: SpiffeId): TrustDomain {
   const slash = id.indexOf('/', SCHEME.length)
   return id.slice(SCHEME.length, slash < 0 ? id.length : slash) as TrustDomain

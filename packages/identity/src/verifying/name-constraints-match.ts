@@ -15,8 +15,7 @@ export function isPermitted(certificate: Certificate, constraints: NameConstrain
   const { altNames, subject } = certificate
   const names: AltName[] = [...altNames]
   if (subject.attributes.length > 0) names.push({ kind: 'directory', value: subject })
-  for (const { type, value } of subject.attributes)
-    if (type === EMAIL_ADDRESS) names.push({ kind: 'email', value: value })
+  for (const { type, value } of subject.attributes) if (type === EMAIL_ADDRESS) names.push({ kind: 'email', value })
   return names.every((name) => isNamePermitted(name, constraints))
 }
 
@@ -29,7 +28,7 @@ export function isPermitted(certificate: Certificate, constraints: NameConstrain
 // - IP | in the network | in the network
 // - directory name | begins with these attributes, letter by letter | the same in any case of letters and spacing
 // - any other | the CA is refused | the CA is refused
-/** Whether a single name satisfies the name constraints; see {@link isPermitted}. */
+/** Whether a single name satisfies the constraints. */
 export function isNamePermitted(name: AltName, { permitted, excluded }: NameConstraints): boolean {
   if (excluded.some((subtree) => subtree.kind === name.kind && mayTouch(name, subtree))) return false
   const ofKind = permitted.filter(({ kind }) => kind === name.kind)

@@ -1,5 +1,5 @@
 import { canSign, readSignatureAlgorithm, skipPublicKey } from '../certificate/algorithms.ts'
-import { descend, openDer, skipContent } from '../der/reader.ts'
+import { descend, openDer, skipElement } from '../der/reader.ts'
 import { SEQUENCE } from '../der/tags.ts'
 import { IdentityError } from '../errors.ts'
 import { formatPem } from '../pem/pem.ts'
@@ -48,9 +48,7 @@ export async function readRsaRequest(
   const signed = orRefuse('CSR_KEY_UNSUPPORTED', UNSUPPORTED_SIGNATURE, () => {
     const reader = openDer(der, refusal)
     descend(reader, SEQUENCE)
-    const tbsAt = reader.at
-    skipContent(reader, SEQUENCE)
-    const tbs = der.subarray(tbsAt, reader.at)
+    const tbs = der.subarray(skipElement(reader, SEQUENCE), reader.at)
     const signatureAlgorithm = readSignatureAlgorithm(reader, 'CSR_KEY_UNSUPPORTED')
     if (!canSign('rsa', signatureAlgorithm)) throw new RangeError(`the algorithm is ${signatureAlgorithm}`)
     return { tbs, signatureAlgorithm, signature: new Uint8Array(request.signature) }

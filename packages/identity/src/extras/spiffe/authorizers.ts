@@ -7,10 +7,7 @@ export interface SpiffePeer {
   readonly spiffeId?: SpiffeId
 }
 
-/**
- * Checks the SPIFFE ID of a verified peer, and throws a coded error to refuse the peer. It can be used as an
- * {@link Authorizer}.
- */
+/** An {@link Authorizer} that checks the SPIFFE ID of a verified peer, and throws a coded error to refuse it. */
 export type SpiffeAuthorizer = (peer: SpiffePeer) => void
 
 const wrongId = (problem: string): IdentityError =>

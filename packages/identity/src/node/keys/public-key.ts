@@ -2,31 +2,24 @@
 // a conversion can cost more than the signature itself.
 
 import { createPublicKey, type JsonWebKeyInput, KeyObject, webcrypto } from 'node:crypto'
-import type { NodeKeyType } from '../../key-types.ts'
+import { CURVES, ED25519_KEY_BYTES, type NodeKeyType } from '../../key-types.ts'
 import type { VerificationKey } from '../../ports.ts'
-
-const CURVES = { p256: ['P-256', 32], p384: ['P-384', 48], p521: ['P-521', 66] } as const
-const ED25519_BYTES = 32
 
 const base64url = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64url')
 
-/**
- * Converts a public key to the input of `crypto.verify`. Keys other than RSA become a JWK, which Node imports in half
- * the time of DER.
- */
+/** Keys other than RSA become a JWK, which Node imports in half the time of DER. */
 export function publicKeyInput({ keyType, publicKey }: VerificationKey): KeyObject | JsonWebKeyInput {
   if (keyType === 'rsa') return createPublicKey({ key: Buffer.from(publicKey), format: 'der', type: 'spki' })
   if (keyType === 'ed25519') {
-    const x = base64url(publicKey.subarray(publicKey.length - ED25519_BYTES))
+    const x = base64url(publicKey.subarray(-ED25519_KEY_BYTES))
     return { key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' }
   }
-  const [crv, coordinateBytes] = CURVES[keyType]
+  const { namedCurve, size } = CURVES[keyType]
   // The DER of an ECDSA key ends with its two coordinates.
-  const xOffset = publicKey.length - 2 * coordinateBytes
-  const x = base64url(publicKey.subarray(xOffset, xOffset + coordinateBytes))
-  const y = base64url(publicKey.subarray(xOffset + coordinateBytes))
-  return { key: { kty: 'EC', crv, x, y }, format: 'jwk' }
+  const x = base64url(publicKey.subarray(-2 * size, -size))
+  const y = base64url(publicKey.subarray(-size))
+  return { key: { kty: 'EC', crv: namedCurve, x, y }, format: 'jwk' }
 }
 
 /** Imports a public key as a `KeyObject`, for repeated use. */
@@ -45,10 +38,10 @@ const VERIFYING: webcrypto.KeyUsage[] = ['verify']
  * @returns A promise that needs no background work, because Web Crypto imports the key synchronously.
  */
 export async function importPoint(keyType: keyof typeof CURVES, publicKey: Uint8Array): Promise<KeyObject> {
-  const [namedCurve, coordinateBytes] = CURVES[keyType]
+  const { namedCurve, size } = CURVES[keyType]
   // The point is one byte for its form (0x04, uncompressed) and the two coordinates, at the end of the DER. It is
   // copied, because Web Crypto does not accept shared memory.
-  const point = publicKey.slice(publicKey.length - 2 * coordinateBytes - 1)
+  const point = publicKey.slice(-2 * size - 1)
   const algorithm = { name: 'ECDSA', namedCurve }
   return KeyObject.from(await webcrypto.subtle.importKey('raw', point, algorithm, true, VERIFYING))
 }
