@@ -55,6 +55,7 @@ subscribe('net.client.socket', (message) => sockets.push((message as { readonly 
 let failures = 0
 subscribe('http.client.request.error', () => (failures += 1))
 
+// oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- Node's types hide that it is an emitter
 const [{ folder, origin, tokens }] = (await once(process, 'message')) as [Plan]
 const { readSettings, openMachineIdentity, sendHeartbeats, receiveSecrets } = await loadAgentModules(folder)
 

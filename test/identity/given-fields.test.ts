@@ -13,7 +13,7 @@ const bufferOf = (bytes: Uint8Array) => Uint8Array.from(bytes).buffer
 const rawData = bufferOf(csr.der)
 
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-const keyFile = (more = {}) => String(privateKey.export({ type: 'pkcs8', format: 'pem', ...more }))
+const keyFile = (more = {}) => privateKey.export({ type: 'pkcs8', format: 'pem', ...more })
 const CURVE = '-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n'
 
 const TRUE_FIELDS: Record<string, object> = {

@@ -46,7 +46,6 @@ const PROBES = {
   /** Under Wine, Node's `fetch` cannot connect. */
   fetch: (): boolean =>
     machineHas('POSIX') || spawnSync(process.execPath, ['-e', FETCH], { timeout: 30_000 }).status === 0,
-  'node:sqlite': (): boolean => process.getBuiltinModule('node:sqlite') !== undefined,
   symlinks: canLink,
   IPv6: (): boolean =>
     Object.values(networkInterfaces()).some((all = []) => all.some(({ address }) => address === '::1')),

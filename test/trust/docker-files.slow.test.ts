@@ -120,7 +120,7 @@ describe("the tokens in Docker's logins", () => {
 
 it.each(['\n', '\r\n'])('a key of docker trust with its headers and the line end %j is the same key', (end) => {
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-  const bare = String(publicKey.export({ type: 'spki', format: 'pem' }))
+  const bare = publicKey.export({ type: 'spki', format: 'pem' })
   const pem = `\uFEFF${bare.replace('-----\n', '-----\ngun: registry.example/app\nrole: builder\n\n').replaceAll('\n', end)}`
   const opened = openImageKey(pem, 0)
   expect([opened?.pem, opened?.key.equals(publicKey)]).toEqual([pem, true])

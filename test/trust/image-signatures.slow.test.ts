@@ -22,7 +22,7 @@ const cosign = JSON.parse(readFileSync(new URL('../vectors/trust/cosign.json', i
 const { p256, rsa } = cosign.keys
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex')
-const pemOf = (key: KeyObject): string => String(key.export({ format: 'pem', type: 'spki' }))
+const pemOf = (key: KeyObject): string => key.export({ format: 'pem', type: 'spki' })
 
 /** A registry that has this of the image `shop/app`, and the name of that. `wants` is how the user `ci` with the password `secret` has to show himself. */
 async function serve({ manifests, blobs }: Content, wants?: 'Basic' | 'Bearer'): Promise<string> {

@@ -7,7 +7,7 @@ const refreshed = async (made: Forge) => {
   made.publish()
   return await (await createTrust(made.pinned(), made.parts)).refresh()
 }
-const pemOf = (key: KeyObject): string => String(key.export({ format: 'pem', type: 'spki' }))
+const pemOf = (key: KeyObject): string => key.export({ format: 'pem', type: 'spki' })
 
 describe('metadata from another writer of TUF', () => {
   it.each([

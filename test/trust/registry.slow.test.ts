@@ -15,7 +15,7 @@ const LOGIN = { username: 'ci', password: 'amber kettle' }
 const BASIC = `Basic ${btoa('ci:amber kettle')}`
 const newKey = (namedCurve = 'P-256') => generateKeyPairSync('ec', { namedCurve })
 const pemOf = ({ publicKey }: { readonly publicKey: KeyObject }): string =>
-  String(publicKey.export({ format: 'pem', type: 'spki' }))
+  publicKey.export({ format: 'pem', type: 'spki' })
 const KEY = newKey()
 
 /** Starts a server, and returns its host and the `Authorization` header of each request. */

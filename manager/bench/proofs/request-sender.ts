@@ -30,6 +30,7 @@ const senders: Record<Way, (url: string) => Promise<Response>> = {
 }
 
 process.send?.(jwk)
+// oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- Node's types hide that it is an emitter
 for await (const [way] of on(process, 'message') as AsyncIterable<[Way]>) {
   const before = process.cpuUsage()
   const sendShare = async (): Promise<void> => {

@@ -1,12 +1,12 @@
 import { readdirSync, statSync } from 'node:fs'
-import { register } from 'node:module'
+import { registerHooks } from 'node:module'
 import { join } from 'node:path'
 import { bytesIn } from '@leastwise/bench/disk-directory'
 import { retainedBytes } from '@leastwise/bench/process-use'
 import type { Store } from '@leastwise/cluster'
 import { memoryStore } from '@leastwise/identity/node'
 import { bytesOfAgentSets } from './eviction-sets.ts'
-import { KEPT } from './small-caps.ts'
+import { KEPT, load } from './small-caps.ts'
 
 /** What this program sends to the bench before it ends. */
 export interface SoakResult {
@@ -48,13 +48,10 @@ const troubles: Record<string, number> = {}
 const note = (trouble: string): void => {
   troubles[trouble] = (troubles[trouble] ?? 0) + 1
 }
-process.on('warning', ({ name, code }: NodeJS.ErrnoException) => {
-  // Node 26 warns of `register`, whose successor Node 20 lacks.
-  if (code !== 'DEP0205') note(name)
-})
+process.on('warning', ({ name }) => note(name))
 process.once('disconnect', () => process.exit())
 
-register('./small-caps.js', import.meta.url)
+registerHooks({ load })
 const { openSoakCluster } = await import('./cluster.ts')
 const store = engine === 'store' ? openMeasuredStore() : null
 const cluster = await openSoakCluster(directory, store, ({ event, code }) => {

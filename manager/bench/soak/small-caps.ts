@@ -1,4 +1,4 @@
-import type { LoadHook } from 'node:module'
+import type { LoadHookSync } from 'node:module'
 
 /** The number of audit records, and of receipts, that the soak's managers keep. */
 export const KEPT = 250
@@ -16,8 +16,8 @@ const CHANGES: readonly (readonly [RegExp | string, string])[] = [
  * Lowers caps in the built package while it loads, because they are no options. The soak would need days to reach the
  * real caps. It fails if a change has no effect.
  */
-export const load: LoadHook = async (url, context, nextLoad) => {
-  const loaded = await nextLoad(url, context)
+export const load: LoadHookSync = (url, context, nextLoad) => {
+  const loaded = nextLoad(url, context)
   if (!url.includes('/packages/cluster/dist/') || loaded.source === undefined) return loaded
   const built = Buffer.from(loaded.source as Uint8Array).toString()
   return { ...loaded, source: CHANGES.reduce((source, [from, to]) => source.replace(from, to), built) }

@@ -131,6 +131,7 @@ describe('services between the nodes of a cluster', requires('tmpfs'), () => {
 
   it('a server accepts a client only after tls.serve is called, and only if the admit callback returns true', async () => {
     const forgotten = await serve(null)
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- Node's types hide that it is an emitter
     const warned = once(process, 'warning')
     await expect(ask(web, forgotten.port)).rejects.toThrow()
     expect(await warned).toMatchObject([{ message: expect.stringContaining('tls.serve(server') as string }])

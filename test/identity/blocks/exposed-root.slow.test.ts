@@ -11,7 +11,7 @@ import { certify, confirm, type Holder, openLeakedCa, renew } from './theft-supp
 
 const exposed = true
 const newKey = (): string =>
-  generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'pem', type: 'pkcs8' }).toString()
+  generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'pem', type: 'pkcs8' })
 
 describe('the rotation of an exposed root', () => {
   it('renews no forged certificate, before and after the real machine, and after its end', async () => {

@@ -12,7 +12,7 @@ import { ask, closedAtEnd, memoryCa, serve } from './support.ts'
 export async function newKey(): Promise<{ readonly key: string; readonly csr: string }> {
   const signer = createNodeKey()
   const key = createPrivateKey({ key: Buffer.from(exportPrivateKey(signer)), format: 'der', type: 'pkcs8' })
-  return { key: key.export({ format: 'pem', type: 'pkcs8' }).toString(), csr: (await createCsr(signer)).pem }
+  return { key: key.export({ format: 'pem', type: 'pkcs8' }), csr: (await createCsr(signer)).pem }
 }
 
 /** Posts JSON. An error code in the answer becomes the message of an error. */

@@ -18,9 +18,7 @@ export const leafIn = ({ cert }: Pick<HostPair, 'cert'>): Certificate => parseCe
 export const namesIn = ({ cert }: Pick<HostPair, 'cert'>): string => new X509Certificate(cert).subjectAltName!
 
 export const pemOfKey = (der: Uint8Array): string =>
-  createPrivateKey({ key: Buffer.from(der), format: 'der', type: 'pkcs8' })
-    .export({ format: 'pem', type: 'pkcs8' })
-    .toString()
+  createPrivateKey({ key: Buffer.from(der), format: 'der', type: 'pkcs8' }).export({ format: 'pem', type: 'pkcs8' })
 
 export async function signPair(ca: OpenCa, names = hosts()): Promise<HostPair> {
   const key = createNodeKey()

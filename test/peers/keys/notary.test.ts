@@ -88,7 +88,7 @@ describePeer('Docker Notary', needs('notary', 'notary-server', 'docker-registry'
     sign(name, 'latest', older)
     const signer = createNodeKey()
     const spki = { key: Buffer.from(signer.publicKey), format: 'der', type: 'spki' } as const
-    const signerPem = String(createPublicKey(spki).export({ format: 'pem', type: 'spki' }))
+    const signerPem = createPublicKey(spki).export({ format: 'pem', type: 'spki' })
     const trust = await pin(name)
     const rootPem = await rootKeyOf(name)
     const notary = url()
@@ -168,7 +168,7 @@ describePeer('Docker Notary', needs('notary', 'notary-server', 'docker-registry'
     await expect(signTags({ '1.0': image }, signing)).rejects.toThrowCode('DELEGATION_REFUSED')
 
     for (const role of ['targets/ci', 'targets/releases'])
-      delegate(name, role, String(pem.export({ format: 'pem', type: 'spki' })))
+      delegate(name, role, pem.export({ format: 'pem', type: 'spki' }))
     expect(await signTags({ '1.0': image, '1': image }, signing)).toEqual(['targets/ci', 'targets/releases'])
     expect(owner('lookup', name, '1.0')).toContain(`sha256:${image.sha256}`)
     expect(await signersOf(trust, '1')).toEqual(

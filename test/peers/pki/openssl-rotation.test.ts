@@ -108,7 +108,7 @@ describePeer('openssl and the chains of a rotation', needs('openssl'), () => {
         ...['-verify_hostname', 'swarm-manager', '-CAfile', file('root.pem', one.root.pem), '-x509_strict'],
         ...['-verify_return_error', '-verify', '3'],
         ...['-cert', file('node.pem', node.certificate.pem), '-cert_chain', file('cross.pem', twoByOne.pem)],
-        ...['-key', file('node.key', String(key.export({ format: 'pem', type: 'pkcs8' })))],
+        ...['-key', file('node.key', key.export({ format: 'pem', type: 'pkcs8' }))],
       )
       expect(output).toContain('Verify return code: 0 (ok)')
       expect(code).toBe(0)

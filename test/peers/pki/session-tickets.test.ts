@@ -51,7 +51,7 @@ async function startServer(cluster: TestCluster, manager: TestNode) {
     child.kill('SIGKILL')
   })
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
-  const next = async () => JSON.parse((await lines.next()).value as string) as Readonly<Record<string, unknown>>
+  const next = async () => JSON.parse((await lines.next()).value!) as Readonly<Record<string, unknown>>
   const tell = (what: unknown): void => {
     child.stdin.write(`${JSON.stringify(what)}\n`)
   }

@@ -104,6 +104,7 @@ describe('the labels of a node', () => {
       )[0] as NodeJS.ReadableStream
     await expect(call(plain)).rejects.toThrow()
     const response = await call(agent)
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- Node's types hide that it is an emitter
     expect(String((await once(response, 'data'))[0])).toBe('s42')
     const cut = expect(text(response)).rejects.toThrow()
     await manager.nodes.label(agent.id, { set: { server: 's43' } })

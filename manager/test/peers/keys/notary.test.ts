@@ -30,7 +30,7 @@ describePeer('Docker Notary', needs('notary', 'notary-server', 'docker-registry'
 
     const signer = createNodeKey()
     const spki = { key: Buffer.from(signer.publicKey), format: 'der', type: 'spki' } as const
-    delegate(name, 'targets/releases', String(createPublicKey(spki).export({ format: 'pem', type: 'spki' })))
+    delegate(name, 'targets/releases', createPublicKey(spki).export({ format: 'pem', type: 'spki' }))
     await signTags({ latest: newer }, { trust, signer, url: `${notary}/v2/${name}/_trust/tuf` })
     await expect(admitted.checkRenewal()).rejects.toThrowCode('TASK_UNTRUSTED')
   })

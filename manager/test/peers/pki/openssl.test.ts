@@ -198,7 +198,7 @@ describePeer('openssl', needs('openssl'), () => {
     const key = createPrivateKey({ key: Buffer.from(worker.privateKey), format: 'der', type: 'pkcs8' })
     const own = [
       ['-cert', file('client.pem', worker.certificateChain ?? '')],
-      ['-key', file('client.key', String(key.export({ format: 'pem', type: 'pkcs8' })))],
+      ['-key', file('client.key', key.export({ format: 'pem', type: 'pkcs8' }))],
     ].flat()
     const mutual = await connect('-servername', 'swarm-manager', ...own)
     expect(mutual.code).toBe(0)

@@ -139,6 +139,7 @@ describe('nodes with a container engine', requires('tmpfs'), () => {
     const { open, engine } = await startCluster()
     await (await open('node')).close()
     await engine.goAway()
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- Node's types hide that it is an emitter
     const warned = once(process, 'warning')
     const opening = open('node')
     expect(String(await warned)).toContain('The worker waits')

@@ -41,7 +41,7 @@ function listedKey(key: KeyObject): OwnKey {
   if (scheme === undefined)
     throw new TrustError('KEY_INVALID', 'a key that signs metadata must be Ed25519, P-256 or P-384')
   const raw = key.export({ format: 'der', type: 'spki' }).subarray(-ED25519_BYTES).toString('hex')
-  const pem = String(key.export({ format: 'pem', type: 'spki' }))
+  const pem = key.export({ format: 'pem', type: 'spki' })
   const written = jsonOf({
     keytype: scheme === 'ed25519' ? 'ed25519' : 'ecdsa',
     scheme,

@@ -113,7 +113,7 @@ it('an identity may lie in the output of a build, but not behind a tilde', async
 
 it.each(['shop.db\r', '"shop.db"', '$DATABASE'])(
   'sqliteStore does not create %j, but uses it once it exists',
-  requires('POSIX', 'node:sqlite'),
+  requires('POSIX'),
   async (path) => {
     await expect(openCa({ store: sqliteStore(path), unlockKey })).rejects.toThrow('is not created')
     expect(readdirSync('.')).toEqual([])

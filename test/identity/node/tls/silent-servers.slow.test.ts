@@ -165,6 +165,7 @@ it('hotAgent opens no more connections than maxSockets', async () => {
     const [answer] = (await once(request({ host: '127.0.0.1', port, agent }).end(), 'response')) as [
       NodeJS.ReadableStream,
     ]
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- Node's types hide that it is an emitter
     await once(answer.resume(), 'end')
   })
   await Promise.all(answers)

@@ -33,6 +33,8 @@ export function parsePrivateKeyFile(
 
 /** Converts a key from PKCS #8 DER to PEM. */
 export const formatPrivateKey = (pkcs8: Uint8Array): string =>
-  createPrivateKey({ key: Buffer.from(pkcs8.buffer, pkcs8.byteOffset, pkcs8.length), format: 'der', type: 'pkcs8' })
-    .export({ format: 'pem', type: 'pkcs8' })
-    .toString()
+  createPrivateKey({
+    key: Buffer.from(pkcs8.buffer, pkcs8.byteOffset, pkcs8.length),
+    format: 'der',
+    type: 'pkcs8',
+  }).export({ format: 'pem', type: 'pkcs8' })

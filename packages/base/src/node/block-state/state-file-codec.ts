@@ -85,7 +85,7 @@ export async function encodeStateFile({ line, key }: FileHeader, events: readonl
 async function decodeBase64(encoded: Buffer): Promise<Buffer | null> {
   const decoded = Buffer.allocUnsafe(Math.ceil(encoded.length / 4) * 3)
   let end = 0
-  let isCanonical = true
+  let isCanonical = true as boolean
   await inSlices(offsetsIn(encoded, BASE64_STEP), (offset) => {
     const piece = encoded.toString('latin1', offset, offset + BASE64_STEP)
     const start = end

@@ -4,7 +4,7 @@
 import { emitWarning } from '@leastwise/base/node'
 
 /** These releases call `getPeerX509Certificate` for each verified client, and never free the client's issuers. */
-const LEAKING_NODE = /^26\.8\./
+const LEAKING_NODE = '26.8.'
 /** A short program loses too little to be worth a warning. */
 const CLIENTS_BEFORE_WARNING = 100
 
@@ -14,7 +14,7 @@ const CLIENTS_BEFORE_WARNING = 100
  */
 export function createLeakWarning(versions: { readonly node: string }): (clients: number) => void {
   // Bun and Deno report a version of Node too.
-  let isPending = LEAKING_NODE.test(versions.node) && !('bun' in versions || 'deno' in versions)
+  let isPending = versions.node.startsWith(LEAKING_NODE) && !('bun' in versions || 'deno' in versions)
   return (clients) => {
     if (!isPending || clients < CLIENTS_BEFORE_WARNING) return
     isPending = false

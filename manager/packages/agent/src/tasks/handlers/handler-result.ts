@@ -1,4 +1,4 @@
-import { isNativeError } from 'node:util/types'
+import { isError } from '@leastwise/base'
 import { checkArgument } from '@leastwise/contract'
 import type { ProgramOrHandlerExit } from '../task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
@@ -21,8 +21,6 @@ function warnOnceOfDroppedResult(handler: TaskHandler): void {
     'A function of node.run should return { exitCode, message } or nothing. Other values are dropped.',
   )
 }
-
-const isError = (value: unknown): value is Error => value instanceof Error || isNativeError(value)
 
 const isSignal = (value: unknown): value is NodeJS.Signals =>
   typeof value === 'string' && /^SIG[A-Z0-9]{2,10}$/.test(value)

@@ -91,7 +91,7 @@ async function requestPair(parts: HostParts, ask: AskHost, timeoutMs: number): P
   try {
     const cert = await awaitUnlessAborted(ask(Buffer.from(csr).toString(), deadline.signal), deadline.signal)
     checkIssued(leafIn(cert), publicKey, clock.now())
-    const pair = { cert, key: openPrivateKey(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString() }
+    const pair = { cert, key: openPrivateKey(privateKey).export({ format: 'pem', type: 'pkcs8' }) }
     await store(pair)
     return pair
   } catch (error) {

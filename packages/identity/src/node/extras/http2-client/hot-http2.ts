@@ -86,7 +86,9 @@ function countRequests(session: ClientHttp2Session, authority: string, giveUp: (
   session.request = (headers = {}, requestOptions) => {
     // Node itself omits the brackets of an IPv6 address, which some servers refuse.
     const headersWithAuthority =
-      Array.isArray(headers) || 'host' in headers ? headers : { ':authority': authority, ...headers }
+      Array.isArray(headers) || 'host' in headers
+        ? headers
+        : { ':authority': authority, ...(headers as OutgoingHttpHeaders) }
     // Both wrappers avoid faults of Node: a reset that hangs the process, and an error after a complete response.
     const stream = readableAfterClose(resetsApart(request(headersWithAuthority, requestOptions)))
     openRequests += 1
