@@ -59,7 +59,7 @@ describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd',
     const write = 'ls -A; cp /bin/true . && ./true && touch "$TMPDIR/a" /tmp/left /dev/shm/left && stat -c %a /tmp/left'
     expect(await runJob(write)).toBe('600')
     expect(await run("docker exec worker sh -c 'find /tmp -mindepth 1; find /dev/shm -name left'")).toBe('')
-    expect(await run('cat worker.log')).toContain('an ephemeral program only gets a temporary HOME')
+    expect(await run('cat worker.log')).toContain('a program only gets an ephemeral HOME and TMPDIR')
   })
 
   it('ends a job that exceeds the memory with a reason, and runs the next job', async ({ skip }) => {
