@@ -23,7 +23,7 @@ const WITH_SHARED_PACKAGES = {
 /** Each start needs these. Libraries that are loaded on demand stay imports, so that a user's `overrides` reach them. */
 const BROUGHT_ALONG = [
   '@leastwise/(base|identity|raftlog|raftlog-etcd|secrets|swarm|tokens)',
-  '@connectrpc|@bufbuild|@scure/base|lru-cache|tweetnacl',
+  '@connectrpc|@bufbuild|lru-cache|tweetnacl',
   'crypto', // `tweetnacl` requires it, and `requiredBuiltins` must see that
 ]
 

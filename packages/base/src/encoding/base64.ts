@@ -1,26 +1,31 @@
-import { base64, base64nopad } from '@scure/base'
-import { inThisRealm } from './bytes.ts'
+// Base64 of RFC 4648 section 4. The options have no prototype, so that a polluted one cannot choose another alphabet.
 
-/** The library's error is dropped, because it quotes a character of the text, which may be a secret. */
-function decodeOrNull(coder: typeof base64, text: string): Uint8Array<ArrayBuffer> | null {
+const PADDED = { __proto__: null, omitPadding: false }
+const UNPADDED = { __proto__: null, omitPadding: true }
+
+const encode = (data: Uint8Array, form: typeof PADDED): string => Uint8Array.prototype.toBase64.call(data, form)
+
+/** The decoder skips white space and unused bits, so only the way back shows that a text is canonical. */
+function decode(text: string, form: typeof PADDED): Uint8Array<ArrayBuffer> | null {
   try {
-    return coder.decode(text)
+    const bytes = Uint8Array.fromBase64(text)
+    return encode(bytes, form) === text ? bytes : null
   } catch {
     return null
   }
 }
 
-/** Encodes bytes as padded base64 (RFC 4648 section 4). */
-export const encodeBase64 = (data: Uint8Array): string => base64.encode(inThisRealm(data))
+/** Encodes bytes as padded base64. */
+export const encodeBase64 = (data: Uint8Array): string => encode(data, PADDED)
 
 /**
  * Decodes padded base64. Returns `null` unless the text is canonical (RFC 4648 section 3.5), so that each value has only
  * one encoding. It refuses another alphabet, white space, wrong padding, and unused bits that are not zero.
  */
-export const decodeBase64 = (text: string): Uint8Array<ArrayBuffer> | null => decodeOrNull(base64, text)
+export const decodeBase64 = (text: string): Uint8Array<ArrayBuffer> | null => decode(text, PADDED)
 
 /** Encodes bytes as base64 without padding. */
-export const encodeUnpaddedBase64 = (data: Uint8Array): string => base64nopad.encode(inThisRealm(data))
+export const encodeUnpaddedBase64 = (data: Uint8Array): string => encode(data, UNPADDED)
 
 /** Decodes the output of {@link encodeUnpaddedBase64}. Returns `null` for any other string. */
-export const decodeUnpaddedBase64 = (text: string): Uint8Array<ArrayBuffer> | null => decodeOrNull(base64nopad, text)
+export const decodeUnpaddedBase64 = (text: string): Uint8Array<ArrayBuffer> | null => decode(text, UNPADDED)

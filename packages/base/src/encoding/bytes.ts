@@ -23,7 +23,3 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffe
   }
   return out
 }
-
-/** Copies the bytes if they are of another realm, as a `Buffer` is under Jest with jsdom. Libraries refuse those. */
-export const inThisRealm = (bytes: Uint8Array): Uint8Array =>
-  bytes instanceof Uint8Array ? bytes : new Uint8Array(toBytes('binary data', bytes))

@@ -1,8 +1,5 @@
-import { hex } from '@scure/base'
-import { inThisRealm } from './bytes.ts'
-
 /** Formats bytes as lower-case hex. */
-export const formatHex = (bytes: Uint8Array): string => hex.encode(inThisRealm(bytes))
+export const formatHex = (bytes: Uint8Array): string => Uint8Array.prototype.toHex.call(bytes)
 
-/** Decodes hex in either case. The caller has checked the text, because the library's error would quote a part of it. */
-export const parseHex = (text: string): Uint8Array<ArrayBuffer> => hex.decode(text)
+/** Decodes hex in either case. The caller has checked the text. */
+export const parseHex = (text: string): Uint8Array<ArrayBuffer> => Uint8Array.fromHex(text)

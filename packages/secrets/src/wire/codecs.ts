@@ -18,15 +18,6 @@ import { Secret } from '../secret.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** Converts the value of a secret to base64 without padding, and back. On Node, a faster one is passed. */
-export interface ValueCodec {
-  readonly encode: (bytes: Uint8Array) => string
-  /** Returns `null` for each text that `encode` does not give. */
-  readonly decode: (text: string) => Uint8Array | null
-}
-
-const PURE_CODEC: ValueCodec = { encode: encodeUnpaddedBase64, decode: decodeUnpaddedBase64 }
-
 function isExactInJson(value: unknown): boolean {
   if (typeof value === 'number') return Number.isFinite(value)
   if (typeof value !== 'object') return value === undefined || typeof value === 'string' || typeof value === 'boolean'
@@ -55,13 +46,13 @@ function decodeJson<Value>(encoded: Uint8Array | string, read: (json: Fields) =>
   }
 }
 
-function encodeValue(value: unknown, { encode }: ValueCodec): string {
+function encodeValue(value: unknown): string {
   checkBytes('the value in an event', value)
-  return encode(value)
+  return encodeUnpaddedBase64(value)
 }
 
-function decodeValue(text: unknown, { decode }: ValueCodec): Uint8Array {
-  const bytes = typeof text === 'string' && text !== '' ? decode(text) : null
+function decodeValue(text: unknown): Uint8Array {
+  const bytes = typeof text === 'string' && text !== '' ? decodeUnpaddedBase64(text) : null
   if (bytes === null) throw new TypeError('a value is not in base64')
   return bytes
 }
@@ -98,14 +89,11 @@ function convertValues(event: Fields, convert: (value: unknown) => unknown): Fie
  * ```
  */
 export const encodeCatalogueEvent = (event: SecretCatalogueEvent): Uint8Array<ArrayBuffer> =>
-  encodeJson(
-    'an event',
-    convertValues({ ...event }, (value) => encodeValue(value, PURE_CODEC)),
-  )
+  encodeJson('an event', convertValues({ ...event }, encodeValue))
 
 /** Returns the text of {@link encodeCatalogueEvent} faster, for an event that holds no object of the application. */
-export const textOfOwnEvent = (event: SecretCatalogueEvent, codec: ValueCodec): string =>
-  JSON.stringify(convertValues({ ...event }, (value) => encodeValue(value, codec)))
+export const textOfOwnEvent = (event: SecretCatalogueEvent): string =>
+  JSON.stringify(convertValues({ ...event }, encodeValue))
 
 /**
  * Decodes a result of {@link encodeCatalogueEvent}, as bytes or as text.
@@ -126,12 +114,9 @@ export const textOfOwnEvent = (event: SecretCatalogueEvent, codec: ValueCodec): 
  * ```
  */
 export const decodeCatalogueEvent = (encoded: Uint8Array | string): SecretCatalogueEvent =>
-  readCatalogueEvent(encoded, PURE_CODEC)
-
-export const readCatalogueEvent = (encoded: Uint8Array | string, codec: ValueCodec): SecretCatalogueEvent =>
   decodeJson(
     encoded,
-    (json) => convertValues(json, (text) => decodeValue(text, codec)) as unknown as SecretCatalogueEvent,
+    (json) => convertValues(json, decodeValue) as unknown as SecretCatalogueEvent,
     () =>
       new SecretsError(
         'CATALOGUE_EVENT_INVALID',
@@ -167,17 +152,16 @@ const convertChange = (change: AssignmentChange<AssignedTask>, convert: (value: 
  */
 export function encodeAssignmentSet(set: AssignmentSet<AssignedTask>): Uint8Array<ArrayBuffer> {
   checkSet(set.appliesTo, set)
-  return encodeJson('an assignment set', withEncodedValues(set, PURE_CODEC))
+  return encodeJson('an assignment set', withEncodedValues(set))
 }
 
-const withEncodedValues = (set: AssignmentSet<AssignedTask>, { encode }: ValueCodec): unknown => ({
+const withEncodedValues = (set: AssignmentSet<AssignedTask>): unknown => ({
   ...set,
-  changes: set.changes.map((change) => convertChange(change, (value) => value.expose(encode))),
+  changes: set.changes.map((change) => convertChange(change, (value) => value.expose(encodeUnpaddedBase64))),
 })
 
 /** Returns the text of {@link encodeAssignmentSet} faster, for a set that holds no object of the application. */
-export const textOfOwnSet = (set: AssignmentSet<AssignedTask>, codec: ValueCodec): string =>
-  JSON.stringify(withEncodedValues(set, codec))
+export const textOfOwnSet = (set: AssignmentSet<AssignedTask>): string => JSON.stringify(withEncodedValues(set))
 
 /**
  * Decodes a result of {@link encodeAssignmentSet}, as bytes or as text. Dispose the values of the set when you no
@@ -202,17 +186,12 @@ export const textOfOwnSet = (set: AssignmentSet<AssignedTask>, codec: ValueCodec
  */
 export const decodeAssignmentSet = <Task extends AssignedTask = GrantedTask>(
   encoded: Uint8Array | string,
-): AssignmentSet<Task> => readAssignmentSet(encoded, PURE_CODEC)
-
-export const readAssignmentSet = <Task extends AssignedTask>(
-  encoded: Uint8Array | string,
-  codec: ValueCodec,
 ): AssignmentSet<Task> =>
   decodeJson(
     encoded,
     (json) => {
       const changes = (json['changes'] as readonly AssignmentChange<Task>[]).map((change) =>
-        convertChange(change, (text) => new Secret(decodeValue(text, codec))),
+        convertChange(change, (text) => new Secret(decodeValue(text))),
       )
       const set = { ...json, changes } as unknown as AssignmentSet<Task>
       checkSet(set.appliesTo, set)

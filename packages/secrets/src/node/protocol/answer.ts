@@ -12,8 +12,7 @@ import type { AssignmentSet } from '../../assignments/assignment-set.ts'
 import type { GrantedTask } from '../../catalogue/catalogue-parts.ts'
 import { SecretsError } from '../../errors.ts'
 import { checkId } from '../../limits.ts'
-import { readAssignmentSet, textOfOwnSet } from '../../wire/codecs.ts'
-import { BUFFER_CODEC } from './buffer-codec.ts'
+import { decodeAssignmentSet, textOfOwnSet } from '../../wire/codecs.ts'
 
 // The table below lists the fields of that message. A grant assigns a task to a node, and has a random id.
 
@@ -39,7 +38,7 @@ export interface Answer {
 }
 
 export const encodeAnswer = (nodeId: string, { tag, held, evictions, set }: Answer): string =>
-  JSON.stringify({ nodeId, tag, held, evictions, set: set && textOfOwnSet(set, BUFFER_CODEC) })
+  JSON.stringify({ nodeId, tag, held, evictions, set: set && textOfOwnSet(set) })
 
 /** Overwrites the values of a decoded set. */
 export function wipeSet({ changes }: AssignmentSet<SentTask>): void {
@@ -58,7 +57,7 @@ function checkTask({ taskId, references }: SentTask): void {
 }
 
 function readSet(text: string, cursor: string): AssignmentSet<SentTask> {
-  const set = readAssignmentSet<SentTask>(text, BUFFER_CODEC)
+  const set = decodeAssignmentSet<SentTask>(text)
   try {
     if (set.type !== 'complete' && set.appliesTo !== cursor) throw new TypeError('the set does not fit the cursor')
     for (const { item } of set.changes) if ('task' in item) checkTask(item.task)
