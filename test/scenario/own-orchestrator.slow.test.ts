@@ -33,9 +33,11 @@ describe('examples/own-orchestrator', () => {
   })
 
   it('loads no library of Peculiar', () => {
-    const program = `import { createRequire } from 'node:module'
-      import { openCa } from '@leastwise/identity/node'
-      const loaded = () => Object.keys(createRequire(process.cwd() + '/').cache).some((path) => path.includes('@peculiar'))
+    const program = `import { registerHooks } from 'node:module'
+      const resolved = []
+      registerHooks({ resolve: (name, context, next) => (resolved.push(name), next(name, context)) })
+      const loaded = () => resolved.some((name) => name.includes('@peculiar'))
+      const { openCa } = await import('@leastwise/identity/node')
       const ca = await openCa({ directory: process.argv[1] })
       await ca.crl()
       const before = loaded()

@@ -261,7 +261,7 @@ it('a local call succeeds although the manager has just closed all its connectio
     expect(await callManager(directory, { path: 'status' })).toBe(true)
     await setImmediate()
   }
-  await expect.poll(promisify(server.getConnections.bind(server))).toBe(0)
+  await expect.poll(async () => await promisify(server.getConnections.bind(server))()).toBe(0)
 })
 
 it('a list method that supports no filters throws if it is given a filter', async () => {

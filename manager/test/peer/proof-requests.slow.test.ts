@@ -243,7 +243,7 @@ describe('the body of a request with a DPoP proof', () => {
     expect(await verdictOf(manager, request)).toBe(agent.id)
     await new Promise(setImmediate)
     heldBytes()
-    expect(clones.map((clone) => clone.deref() !== undefined)).toEqual([true])
+    expect(clones.map((clone) => clone.deref())).toEqual([undefined])
     expect(await request.text()).toBe('pay 1')
   })
 

@@ -60,7 +60,7 @@ describe.each(TRANSPORTS)('join and renew over $name', ({ serve, send }) => {
     await worker.renewNow()
     await worker.renewNow()
     expect(senders).toEqual(['PEER_UNKNOWN', grant.nodeId, grant.nodeId])
-    await expect.poll(promisify(server.getConnections.bind(server)), { timeout: 20_000 }).toBe(0)
+    await expect.poll(async () => await promisify(server.getConnections.bind(server))(), { timeout: 20_000 }).toBe(0)
     await expect(send(target, '', latest)).rejects.toThrowCode('ALREADY_CLOSED')
   })
 

@@ -132,12 +132,13 @@ describe('openCa with rsa: true', () => {
   })
 
   it('loads @peculiar/x509 only for an RSA request that it may sign', () => {
-    const program = `import { createRequire } from 'node:module'
-      import { createCsr } from '@leastwise/identity'
-      import { createNodeKey, openCa } from '@leastwise/identity/node'
+    const program = `import { registerHooks } from 'node:module'
+      const resolved = []
+      registerHooks({ resolve: (name, context, next) => (resolved.push(name), next(name, context)) })
+      const loaded = () => resolved.some((name) => name.includes('@peculiar'))
+      const { createCsr } = await import('@leastwise/identity')
+      const { createNodeKey, openCa } = await import('@leastwise/identity/node')
       const [, without, directory, csr] = process.argv
-      const { cache } = createRequire(process.cwd() + '/')
-      const loaded = () => Object.keys(cache).some((path) => path.includes('@peculiar'))
       const grant = { nodeId: 'zzgzrbtkkntr2qw5vkdr57omt', role: 'worker' }
       await (await openCa({ directory: without })).sign(csr, grant).catch(() => {})
       const ca = await openCa({ directory, rsa: true })

@@ -194,8 +194,11 @@ describe('a damaged journal record', () => {
     expect(stored).toEqual([new Map([['a', [1]]]), new Set([[1]])])
   })
 
-  it('refuses a record that is nested 200,000 levels deep', () => {
-    expect(() => decodePlainData(utf8('['.repeat(200_000) + ']'.repeat(200_000)))).toThrowCode('JOURNAL_UNREADABLE')
+  it('overflows no stack with a record that is nested 200,000 levels deep', () => {
+    const nested = (inside: string) => utf8('['.repeat(200_000) + inside + ']'.repeat(200_000))
+    // Plain JSON needs no recursion.
+    expect(Array.isArray(decodePlainData(nested('')))).toBe(true)
+    expect(() => decodePlainData(nested('{"$big":"1"}'))).toThrowCode('JOURNAL_UNREADABLE')
   })
 
   it('the error does not quote the content of the record', () => {

@@ -129,6 +129,6 @@ it.each(Object.entries(ANSWERS))(
 it('a request that cannot be encoded fails before anything is sent, and does not affect other requests', async () => {
   const session = new ClientSession('http://127.0.0.1:1')
   const { heartbeat } = createClient(Dispatcher, createCallTransport(session, MAX_BYTES))
-  await expect(heartbeat({ sessionId: Symbol('no text') as never })).rejects.toBeInstanceOf(ConnectError)
+  await expect(heartbeat({ sessionId: Object.create(null) as never })).rejects.toBeInstanceOf(ConnectError)
   expect(session.state()).toBe('closed')
 })
