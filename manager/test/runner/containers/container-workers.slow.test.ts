@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { type NodeOptions, openManager, openNode } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -193,6 +194,6 @@ it('container output is split correctly into stdout and stderr, wherever the chu
     const [stdout, stderr] = [new PassThrough(), new PassThrough()]
     const chunks = PassThrough.from([frames.subarray(0, at), frames.subarray(at)])
     await splitStdoutAndStderr(chunks, { stdout, stderr }, new AbortController().signal)
-    expect([String(stdout.read()), String(stderr.read())]).toEqual(['one!', 'two'])
+    expect([await text(stdout.end()), await text(stderr.end())]).toEqual(['one!', 'two'])
   }
 })
