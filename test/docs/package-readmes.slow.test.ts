@@ -45,8 +45,6 @@ const PRINTED = {
 describe('a small package alone', () => {
   it.each(RUN_ALONE)('runs the first example of its README twice, as plain JavaScript: %s', async (name) => {
     const { text } = blocks(readFileSync(join(ROOT, 'packages', name, 'README.md'), 'utf8'))[0]!
-    // A newer Node would run this syntax, but Node 20 does not.
-    expect(text).not.toMatch(/^\s*(await )?using /m)
     const project = projectWith(name)
     expect((await run(project, text)) + (await run(project, text))).toMatch(PRINTED[name])
   })

@@ -15,7 +15,7 @@ const WATCH_MS = 60_000
 const QUICK_WATCH_MS = 5000
 
 async function start(opening: Opening | null): Promise<ChildProcess> {
-  // Node 20 parses extra certificates at the first TLS connection, which only the node makes.
+  // Node parses extra certificates at the first TLS connection, which only the node makes.
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: '', ...(opening && { BENCH_NODE: JSON.stringify(opening) }) }
   const child = fork(join(import.meta.dirname, 'service.js'), { env })
   await once(child, 'message')

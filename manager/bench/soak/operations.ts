@@ -51,7 +51,7 @@ const EVICTION_BYTES = 700
 const renewalOf = (side: keyof Parties): Operation => ({
   ...onBlocks((parties) => repeat(parties[side], 'renew'), { lifetimeMs: 10_000 }),
   steps: 24,
-  // On Node 20, the server's heap varies too much for a few rounds.
+  // The server's heap varies too much for a few rounds.
   rounds: 30,
   recordBytes: EVICTION_BYTES,
 })

@@ -18,11 +18,9 @@ const encode = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base6
 const X25519 = { kty: 'OKP', crv: 'X25519' }
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex')
 
-/** Node 20 is slow to parse PKCS #8, and Node 26 refuses a JWK without its public key. */
+/** Node refuses a JWK without its public key. */
 const importSecret = (secretKey: Uint8Array): KeyObject =>
-  process.version.startsWith('v20.')
-    ? createPrivateKey({ format: 'jwk', key: { ...X25519, d: encode(secretKey), x: '' } })
-    : createPrivateKey({ format: 'der', type: 'pkcs8', key: Buffer.concat([PKCS8_PREFIX, secretKey]) })
+  createPrivateKey({ format: 'der', type: 'pkcs8', key: Buffer.concat([PKCS8_PREFIX, secretKey]) })
 
 const before: Nacl['box']['before'] = (publicKey, secretKey) => {
   const other = createPublicKey({ format: 'jwk', key: { ...X25519, x: encode(publicKey) } })

@@ -232,31 +232,24 @@ async function whatComesOf(peer: RawPeer, frames: readonly Buffer[]): Promise<st
   return last.end === null ? UNNAMED : 'nothing'
 }
 
-/** `node:http2` of Node 22.24 ends the whole process over some of these frames, by an assertion of its own. */
-const isFatal = (caller: Caller): boolean =>
-  caller === 'a member at node:http2' && process.versions.node.startsWith('22.')
-
 describe.each(CALLERS)('HTTP/2 protocol violations by %s', (caller) => {
-  it.skipIf(isFatal(caller))(
-    'a client that sends invalid frames gets an error, and other clients are not affected',
-    async () => {
-      const manager = await openManager(caller)
-      const witness = await manager.witness()
-      for (const [fault, [frames, ...expected]] of Object.entries(FAULTS)) {
-        const peer = await greetedPeer(manager.port, manager.options)
-        expect.soft(expected, fault).toContain(await whatComesOf(peer, frames))
-        expect(await witness(), fault).toBe('END_STREAM')
-        peer.leave()
-      }
-      for (const [beginning, bytes] of Object.entries(BEGINNINGS)) {
-        const peer = await rawPeer(manager.port, manager.options)
-        peer.send(bytes)
-        await peer.until(() => false)
-        expect(peer.replyOn(1).headers, beginning).toEqual([])
-        expect(await witness(), beginning).toBe('END_STREAM')
-      }
-    },
-  )
+  it('a client that sends invalid frames gets an error, and other clients are not affected', async () => {
+    const manager = await openManager(caller)
+    const witness = await manager.witness()
+    for (const [fault, [frames, ...expected]] of Object.entries(FAULTS)) {
+      const peer = await greetedPeer(manager.port, manager.options)
+      expect.soft(expected, fault).toContain(await whatComesOf(peer, frames))
+      expect(await witness(), fault).toBe('END_STREAM')
+      peer.leave()
+    }
+    for (const [beginning, bytes] of Object.entries(BEGINNINGS)) {
+      const peer = await rawPeer(manager.port, manager.options)
+      peer.send(bytes)
+      await peer.until(() => false)
+      expect(peer.replyOn(1).headers, beginning).toEqual([])
+      expect(await witness(), beginning).toBe('END_STREAM')
+    }
+  })
 
   it('a client that sends corrupt bytes does not affect other clients', async () => {
     const manager = await openManager(caller)

@@ -33,8 +33,6 @@ describe('a ready-made store refuses', () => {
   })
 
   it('an SQLite file in a missing directory', async () => {
-    // Node 20 has no `node:sqlite`.
-    using _sqlite = vi.spyOn(process, 'getBuiltinModule').mockReturnValue({ DatabaseSync: noRows })
     const store = sqliteStore(join(tempDir(), 'missing', 'data.db'), { createTables: false })
     await expect(store.read('ca', 0)).rejects.toThrow('directory of the SQLite file does not exist')
   })

@@ -13,7 +13,7 @@ const PADDING = `${' '.repeat(100)}\n`
 
 const showPlaceholder = (): string => PLACEHOLDER
 
-/** A template literal asks for a string. Node 20 and 24 use `+` when they put the key into the name of a pool. */
+/** A template literal asks for a string. An agent that uses `+` to put the key into the name of a pool gets none. */
 function toPrimitive(this: Buffer, hint: string): string {
   return hint === 'string' ? this.toString() : PLACEHOLDER
 }
