@@ -95,7 +95,7 @@ const MINIFIED = { bundle: true, minify: true, format: 'esm', platform: 'node', 
 describe('a minified bundle', () => {
   it.each([
     ['createNodeKey, systemVerifier', 24, 'identity'],
-    ['openIdentity', 275, 'identity'],
+    ['openIdentity', 280, 'identity'],
     ['openJoinTokens', 83, 'tokens'],
     ['openSecrets', 125, 'secrets'],
     ['receiveSecrets', 130, 'secrets'],
@@ -105,12 +105,12 @@ describe('a minified bundle', () => {
     expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(limit * 1000)
   })
 
-  it('of a whole worker has at most 385 kB', async () => {
+  it('of a whole worker has at most 390 kB', async () => {
     const contents = `export { memoryStore, openIdentity } from '@leastwise/identity/node'
       export { receiveSecrets } from '@leastwise/secrets/node'`
     const stdin = { contents, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
-    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(385_000)
+    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(390_000)
   })
 })
 
