@@ -61,25 +61,24 @@ const LIFE = `
   }
 `
 
-const lifeArgs = (options: Place, rounds: number, mortal?: number): string[] => [
+const lifeArgs = (options: LogOptions, rounds: number, mortal?: number): string[] => [
   '--conditions=default',
   '--input-type=module',
   '-e',
   LIFE,
   options.directory,
-  options.keyFile,
+  keyFileOf(options),
   String(rounds),
   ...(mortal === undefined ? [] : [String(mortal)]),
 ]
 
-type Place = LogOptions & { readonly keyFile: string }
+const keyFileOf = ({ directory }: LogOptions): string => join(directory, '..', 'keys')
 
-function place(root: string): Place {
+function place(root: string): LogOptions {
   const keyFile = join(root, 'keys')
   const directory = join(root, 'log')
   return {
     directory,
-    keyFile,
     clusterId: 'cluster-1',
     logId: 'node-1',
     keys: fileKeyStore(keyFile),
@@ -115,7 +114,7 @@ function told({ stdout, stderr }: SpawnSyncReturns<string>): Told {
 }
 
 /** Opens with or without the lock, and finds everything that was told. */
-async function check(options: Place, { entry, snapshot, locked }: Told): Promise<void> {
+async function check(options: LogOptions, { entry, snapshot, locked }: Told): Promise<void> {
   const key = new Uint8Array(Buffer.from(UNLOCK_KEY, 'hex'))
   let log: SealedLog
   try {
@@ -245,7 +244,7 @@ describePeer('a log on a disk that is full (tmpfs)', needs('root', 'setpriv'), (
       process.stdout.write(JSON.stringify(told3))
     `
     const args = ['--mount', process.execPath, '--conditions=default', '--input-type=module', '-e', inside]
-    const child = spawnSync('unshare', [...args, mounted, options.directory, options.keyFile], {
+    const child = spawnSync('unshare', [...args, mounted, options.directory, keyFileOf(options)], {
       cwd: import.meta.dirname,
       encoding: 'utf8',
       timeout: 60_000,

@@ -132,7 +132,7 @@ describePeer('sqliteStore', lacksSqliteHeaders(), () => {
   describeLibraries('sqlite', async () => await Promise.resolve(join(tempDir(), 'shop.db')))
 
   it('with Sequelize in memory keeps a record over a rollback, for each store of that instance', async () => {
-    const library = await openLibrary(LIBRARIES.sqlite['Sequelize']!, 'sqlite::memory:')
+    const library = await openLibrary(LIBRARIES.sqlite['Sequelize']!, ':memory:')
     expect(await appendDuringRollback(library, sqliteStore(library.handle), true)).toBe(true)
     expect(await sqliteStore(library.handle).read('kept', 0)).toHaveLength(1)
     expect(await sqliteStore(library.handle, { prefix: 'other_' }).read('kept', 0)).toEqual([])

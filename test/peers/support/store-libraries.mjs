@@ -68,7 +68,9 @@ const namespace = {
 function sequelize(load, place, logging) {
   const { Sequelize } = load('sequelize')
   const options = { logging, logQueryParameters: true }
-  const db = new (Sequelize.useCLS(namespace))(place.includes(':') ? place : `sqlite:${place}`, options)
+  // Node refuses the URL `sqlite::memory:`.
+  const target = place.includes('://') ? [place, options] : [{ ...options, dialect: 'sqlite', storage: place }]
+  const db = new (Sequelize.useCLS(namespace))(...target)
   return { handle: db, close: () => db.close(), inTransaction: (work) => db.transaction(() => work(null)) }
 }
 

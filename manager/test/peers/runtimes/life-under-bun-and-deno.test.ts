@@ -224,7 +224,7 @@ describePeer('the life of a node under Bun and Deno', lacksPackage(), () => {
       renew: sign,
     })
     const paths = new Set<unknown>()
-    const impostor = createServer(stolen.serverOptions(), ({ url }, response) => {
+    const impostor = createServer(stolen.serverOptions({ anonymous: true }), ({ url }, response) => {
       paths.add(url)
       response.end(JSON.stringify({ trustBundle: ca.trustBundle }))
     })
