@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -41,6 +41,13 @@ describe('a realm of its own, as Jest gives each test file', () => {
 const nodeExe = process.env['NODE_FOR_WINDOWS'] ?? ''
 const lack = needs('wine-stable') ?? (existsSync(nodeExe) ? null : 'NODE_FOR_WINDOWS names no node.exe')
 
+/** Wine 8 has only a part of `VirtualAlloc2`. If V8 does not find that name, it manages its address space itself. */
+function copyForWine(source: string, target: string): void {
+  const bytes = readFileSync(source)
+  bytes.write('VirtualAlloc_', bytes.indexOf('VirtualAlloc2\0'))
+  writeFileSync(target, bytes, { mode: 0o755 })
+}
+
 describePeer('Node for Windows under Wine', lack, () => {
   it('runs a journal, a manager and a node, opens them after a kill, and refuses programs as tasks', () => {
     const prefix = newDirectory()
@@ -55,7 +62,7 @@ describePeer('Node for Windows under Wine', lack, () => {
       // This drive would show the files of Linux.
       rmSync(join(prefix, 'dosdevices', 'z:'))
       symlinkSync(resolve(import.meta.dirname, '../../../..'), join(drive, 'repository'))
-      symlinkSync(resolve(nodeExe), join(drive, 'node.exe'))
+      copyForWine(nodeExe, join(drive, 'node.exe'))
       const script = 'C:\\repository\\manager\\test\\peers\\support\\on-windows.mjs'
       spawnSync(program('wine-stable'), ['C:\\node.exe', script], {
         ...options,
