@@ -1,7 +1,6 @@
 // The files of a log on a real disk. No call follows a symbolic link, and each change first checks that no other
 // process has taken the directory over. Errors of the system become coded errors.
 
-import { EventEmitter } from 'node:events'
 import { constants } from 'node:fs'
 import { type FileHandle, open, readdir, rename, rm, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -28,8 +27,12 @@ const openFiles = new Set<FileHandle>()
 async function openAndHold(path: string, flags: number): Promise<FileHandle> {
   const handle = await open(path, flags, PRIVATE_FILE)
   openFiles.add(handle)
-  // A `FileHandle` is an `EventEmitter`, although its type does not say so.
-  EventEmitter.prototype.once.call(handle, 'close', () => openFiles.delete(handle))
+  // Under Yarn's Plug'n'Play, a handle has no event `close`.
+  const close = handle.close.bind(handle)
+  handle.close = async () => {
+    openFiles.delete(handle)
+    await close()
+  }
   return handle
 }
 
