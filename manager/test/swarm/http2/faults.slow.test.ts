@@ -5,7 +5,7 @@ import { seededRandom } from '../../../../test/support/seeded-random.ts'
 import { until } from '../../../../test/support/until.ts'
 import { field } from '../../support/swarm-raw.ts'
 import { close, FORMS, open } from './forms.ts'
-import { BUNDLE, CALLERS, type Caller, FETCH, openManager, PUBLISH } from './open-manager.ts'
+import { BUNDLE, CALLERS, FETCH, openManager, PUBLISH } from './open-manager.ts'
 import {
   ACK,
   CANCEL,
