@@ -83,9 +83,11 @@ export function createUndiciAgents(
     checkClientSettings(call, 'connect', settings)
     // Node checks the values of these settings.
     readOptions<object>(`${call}: connect`, settings, {}, DIAL_SETTINGS)
+    // If `undici` may get HTTP/2, it queues all requests behind one handshake, and they time out one by one.
+    const agentOptions = { ...options, allowH2: options['allowH2'] ?? false }
     const open = (connect: Connector): Dispatcher =>
       new undici.Agent({
-        ...options,
+        ...agentOptions,
         connect: (target, done) => {
           const reason = ended()
           if (reason === null) connect(target, done)
