@@ -1,9 +1,15 @@
 // Base64 of RFC 4648 section 4. The options have no prototype, so that a polluted one cannot choose another alphabet.
 
+import { checkBytes } from '../arguments/argument-checks.ts'
+
 const PADDED = { __proto__: null, omitPadding: false }
 const UNPADDED = { __proto__: null, omitPadding: true }
 
-const encode = (data: Uint8Array, form: typeof PADDED): string => Uint8Array.prototype.toBase64.call(data, form)
+/** The check comes first, because the error of `toBase64` would quote a wrong value. */
+function encode(data: Uint8Array, form: typeof PADDED): string {
+  checkBytes('binary data', data)
+  return Uint8Array.prototype.toBase64.call(data, form)
+}
 
 /** The decoder skips white space and unused bits, so only the way back shows that a text is canonical. */
 function decode(text: string, form: typeof PADDED): Uint8Array<ArrayBuffer> | null {
