@@ -55,7 +55,8 @@ async function expectCured(store: ReadyStore): Promise<void> {
 
 /**
  * The first append waits for the host's lock. After its caller has given up, a further append takes no connection. It
- * fails after 40 seconds, or succeeds when the lock ends.
+ * fails after 40 seconds, or succeeds when the lock ends. Either of the two may then come first, so they have
+ * different names. The store must have one record of `a` and one of `b`.
  */
 async function expectNoPileUp(store: ReadyStore, countWaiting: () => Promise<number>, unlock: () => Promise<unknown>) {
   const waiting = store.append('a', 1, RECORD)
@@ -65,7 +66,7 @@ async function expectNoPileUp(store: ReadyStore, countWaiting: () => Promise<num
   onTestFinished(() => later.mockRestore())
   await expect(store.append('a', 1, RECORD)).rejects.toThrow('holds a lock')
   later.mockReturnValue(now)
-  const patient = store.append('a', 2, RECORD)
+  const patient = store.append('b', 1, RECORD)
   expect(await Promise.race([patient, new Promise((resolve) => setTimeout(resolve, 2500, 'waits'))])).toBe('waits')
   expect(await countWaiting()).toBe(1)
   await unlock()
@@ -221,7 +222,7 @@ describePeer('postgresStore with synchronous_commit off', needs('initdb', 'pgbou
     async (lock) => {
       const { url, query } = await postgres.createDatabase()
       const [store, host] = [postgresStore(connect(url)), connect(url, { max: 1 })]
-      await store.append('a', 0, RECORD)
+      for (const name of ['a', 'b']) await store.append(name, 0, RECORD)
       await host.query(`BEGIN; ${lock}`)
       const countWaiting = async () => (await query('SELECT FROM pg_locks WHERE NOT granted')).length
       await expectNoPileUp(store, countWaiting, async () => await host.query('COMMIT'))
@@ -304,7 +305,7 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
   it("does not fill the host's pool while its table is locked", async () => {
     const url = await mariadb.createDatabase()
     const [store, host] = [mysqlStore(connect(url, 3)), await createConnection(url)]
-    await store.append('a', 0, RECORD)
+    for (const name of ['a', 'b']) await store.append(name, 0, RECORD)
     await host.query('LOCK TABLES block_records READ')
     const countWaiting = async () =>
       JSON.stringify((await host.query('SHOW PROCESSLIST'))[0]).split('Waiting for table').length - 1
