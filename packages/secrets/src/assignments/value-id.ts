@@ -1,6 +1,22 @@
-// The id of a value is the id of its secret, alone or with a suffix: `.next` or `.previous` during a rotation, and
-// `.TASK` for a pinned version. A secret's own id may have dots too, so `db.next` has two readings. The server and the
-// worker both choose with this function. Otherwise a task with `db` could read another task's secret `db.next`.
+// One secret can have several values at a time, and each value has an id:
+//
+//   SECRET                         the current value, which tasks share
+//   SECRET.next, SECRET.previous   the second valid value during a rotation, before and after the switch
+//   SECRET.TASK                    a version to which one task is pinned. Docker's manager uses this id too.
+//
+// A secret's own id may have dots, so `db.next` has two readings. The server and the worker both choose with
+// `secretIdOf`. Otherwise a task with `db` could read another task's secret `db.next`.
+
+import type { AssignedTask } from './assignment-set.ts'
+
+export const pinnedValueId = (secretId: string, taskId: string): string => `${secretId}.${taskId}`
+
+export const rotationValueIds = (secretId: string): readonly string[] => [`${secretId}.next`, `${secretId}.previous`]
+
+/** Returns all ids under which a task's secrets can arrive. */
+export const valueIdsOf = ({ id, secretIds }: AssignedTask): readonly string[] => [
+  ...new Set(secretIds.flatMap((secretId) => [pinnedValueId(secretId, id), secretId, ...rotationValueIds(secretId)])),
+]
 
 /**
  * Returns the secret to which a value belongs: the longest id that is granted on the node, and can have such a value.

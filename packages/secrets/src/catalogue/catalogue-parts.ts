@@ -1,4 +1,4 @@
-import type { AssignedSecret, AssignedTask } from '../assignments/assignments.ts'
+import type { AssignedSecret, AssignedTask } from '../assignments/assignment-set.ts'
 import type { SecretName } from '../secret-name.ts'
 import type { GrantReference } from './catalogue-events.ts'
 import type { PersistentMap } from './persistent-map.ts'

@@ -3,22 +3,153 @@
 // - A value is wiped when the server removes or replaces it, and when its last task goes.
 // - An older version never replaces a newer one, so a server with old data cannot bring a former value back.
 // - A task that has ended on this worker gets no access again while the server still lists it.
-//
-// The hold is the worker's memory of its tasks and their secret values.
 
-import type { AssignmentChange, AssignmentSet } from '../assignments/assignment-set.ts'
-import type { AssignedSecret, AssignedTask } from '../assignments/assignments.ts'
-import { type HeldValue, type HoldState, valueIdsOf } from './hold-state.ts'
-import type { HoldChange, RefusedValue } from './hold-types.ts'
-import { isOutdated, type PreparedSet, prepareSet } from './prepare-set.ts'
+import type { AssignedSecret, AssignedTask, AssignmentChange, AssignmentSet } from '../assignments/assignment-set.ts'
+import { secretIdOf, valueIdsOf } from '../assignments/value-id.ts'
+import { SecretsError } from '../errors.ts'
+import type { HeldValue, HoldState } from './hold-state.ts'
+
+/** The result of {@link Hold.apply}: how an assignment set has changed the tasks of the worker. */
+export interface HoldChange<Task extends AssignedTask> {
+  /**
+   * The tasks of the set that are new, have a changed field, or have a new value of a secret, in the order of the set.
+   * A task that the set only repeats is not listed.
+   */
+  readonly updated: readonly Task[]
+  /** The ids of the tasks that are no longer assigned, including those that were already released on this worker. */
+  readonly removed: readonly string[]
+  /** The existing tasks for which the value of a secret has changed. Absent if there are none. */
+  readonly renewed?: readonly Task[]
+  /** The values that were ignored because a newer version is already held. Absent if there are none. */
+  readonly refused?: readonly RefusedValue[]
+}
+
+/** Identifies a version of a secret that a {@link Hold} has ignored, because it already had a newer version. */
+export interface RefusedValue {
+  readonly secretId: string
+  readonly valueVersion: number
+}
+
+type State = HoldState<AssignedTask>
+type AnySet = AssignmentSet<AssignedTask>
+type SecretsByTask = ReadonlyMap<string, readonly string[]>
+
+interface PreparedSet {
+  /** The hold's copies of the new values, by the position of their change. An outdated value has no copy. */
+  readonly copies: ReadonlyMap<number, HeldValue>
+  /** For a value id with a dot, returns the secret to which it belongs after this set. */
+  readonly secretOf: (valueId: string) => string | undefined
+  /** The tasks that the set adds, replaces or removes, with the ids of the secrets that they have afterwards. */
+  readonly touchedTasks: SecretsByTask
+}
 
 /** Applies a set that fits the hold's cursor, and returns what it has changed for the tasks. */
 export function applySet<Task extends AssignedTask>(
   state: HoldState<Task>,
   set: AssignmentSet<Task>,
 ): HoldChange<Task> {
-  const prepared = prepareSet(state, set)
-  return new HoldUpdate(state, prepared).apply(set)
+  return new HoldUpdate(state, prepareSet(state, set)).apply(set)
+}
+
+/**
+ * Runs the steps that can fail before the hold changes, so that a refused set has no effect. If the values can be
+ * copied, it records which secrets the server now lists for each task.
+ */
+function prepareSet(state: State, set: AnySet): PreparedSet {
+  if (set.type !== 'complete') checkNeedsNoWipedValue(state, set)
+  const { listedSecrets, taskCounts } = state
+  const touchedTasks = findTouchedTasks(state, set)
+
+  // The id `db.next` may be a secret of its own, or the next value of `db`. That depends on which secrets are granted
+  // after this set, so the tasks of each secret are counted first.
+  const newCounts = new Map<string, number>()
+  const countOf = (secretId: string): number => newCounts.get(secretId) ?? taskCounts.get(secretId) ?? 0
+  for (const [taskId, secretIds] of touchedTasks) {
+    for (const secretId of listedSecrets.get(taskId) ?? []) newCounts.set(secretId, countOf(secretId) - 1)
+    for (const secretId of secretIds) newCounts.set(secretId, countOf(secretId) + 1)
+  }
+  const isGranted = (secretId: string): boolean => countOf(secretId) > 0
+  const secretsOfTask = (taskId: string) => touchedTasks.get(taskId) ?? listedSecrets.get(taskId)
+  const secretOf = (valueId: unknown): string | undefined => {
+    // An id from plain JavaScript may be a number.
+    const hasDot = typeof valueId === 'string' && valueId.includes('.')
+    return hasDot ? secretIdOf(valueId, isGranted, secretsOfTask) : undefined
+  }
+  const copies = copyNewValues(state, set, secretOf)
+
+  for (const [taskId, secretIds] of touchedTasks) {
+    if (secretIds.length > 0) listedSecrets.set(taskId, secretIds)
+    else listedSecrets.delete(taskId)
+  }
+  for (const [secretId, count] of newCounts) {
+    if (count > 0) taskCounts.set(secretId, count)
+    else taskCounts.delete(secretId)
+  }
+  return { copies, secretOf, touchedTasks }
+}
+
+/** The server does not send a value twice. If a new task needs one that was wiped here, only a complete set helps. */
+function checkNeedsNoWipedValue({ endedTasks, wipedIds }: State, set: AnySet): void {
+  const sentIds = new Set<string>()
+  const isLost = (valueId: string): boolean => wipedIds.has(valueId) && !sentIds.has(valueId)
+  for (const { action, item } of set.changes) {
+    if (action !== 'update') continue
+    if (item.kind === 'secret') {
+      sentIds.add(item.secret.id)
+      continue
+    }
+    if (endedTasks.has(item.task.id)) continue
+    if (valueIdsOf(item.task).some(isLost)) {
+      throw new SecretsError(
+        'ASSIGNMENT_GAP',
+        'a task needs a secret that was wiped here already; reopen the stream to get a complete set',
+      )
+    }
+  }
+}
+
+function findTouchedTasks({ tasks, endedTasks }: State, { type, changes }: AnySet): SecretsByTask {
+  const touchedTasks = new Map<string, readonly string[]>()
+  // A complete set removes each task that it does not list.
+  if (type === 'complete') {
+    for (const taskId of [...tasks.keys(), ...endedTasks.keys()]) touchedTasks.set(taskId, [])
+  }
+  for (const { action, item } of changes) {
+    if (item.kind !== 'task') continue
+    if (action === 'remove') touchedTasks.set(item.id, [])
+    else touchedTasks.set(item.task.id, item.task.secretIds.map(String))
+  }
+  return touchedTasks
+}
+
+/** The application's `allocate` may throw. The copies that exist by then are wiped. */
+function copyNewValues(state: State, { changes }: AnySet, secretOf: PreparedSet['secretOf']): PreparedSet['copies'] {
+  const copies = new Map<number, HeldValue>()
+  try {
+    for (const [position, { action, item }] of changes.entries()) {
+      if (action !== 'update' || item.kind !== 'secret') continue
+      const { secret } = item
+      const lastValue = state.values.get(secret.id) ?? state.removedValues.get(secret.id)
+      if (!isOutdated(secret, secretOf(secret.id), lastValue)) copies.set(position, state.copyOf(secret))
+    }
+  } catch (error) {
+    for (const { value } of copies.values()) value[Symbol.dispose]()
+    throw error
+  }
+  return copies
+}
+
+/** Whether a sent value is an earlier version of the secret than the last one that the hold has seen. */
+function isOutdated(
+  sentValue: AssignedSecret,
+  secretId: string | undefined,
+  lastValue?: Omit<HeldValue, 'value'>,
+): boolean {
+  const hasLowerVersion = (sentValue.valueVersion ?? 1) < (lastValue?.version ?? 0)
+  // A secret that was removed and created again counts its versions from 1.
+  const wasCreatedAgain = (sentValue.createdAt ?? -Infinity) > (lastValue?.createdAt ?? Infinity)
+  const isSameSecret = secretId === undefined || secretId === (lastValue?.secretId ?? secretId)
+  return hasLowerVersion && !wasCreatedAgain && isSameSecret
 }
 
 /** The steps of applying one set, and what they note for each other. */
@@ -121,7 +252,7 @@ class HoldUpdate<Task extends AssignedTask> {
 
   /** Wipes the values that the set has left without a use. A wiped value's version stays known while a task needs it. */
   #dropLeftovers(): void {
-    const { endedTasks, removedValues, tasksByValue, wipeUnneeded } = this.#state
+    const { endedTasks, removedValues, tasksByValue } = this.#state
     for (const taskId of this.#removedTasks) endedTasks.delete(taskId)
     for (const [valueId, { value, ...lastVersion }] of this.#unlistedValues) {
       value[Symbol.dispose]()
@@ -131,7 +262,7 @@ class HoldUpdate<Task extends AssignedTask> {
     for (const valueId of removedValues.keys()) {
       if (!tasksByValue.has(valueId)) removedValues.delete(valueId)
     }
-    wipeUnneeded(this.#releasedIds)
+    this.#state.wipeUnneeded(this.#releasedIds)
   }
 
   /**

@@ -1,15 +1,13 @@
 // Decides which value a task reads from a hold. A task gets only values of the secrets that its grant names. A task
-// with a pinned value gets only that one, and never the value that the other tasks share.
-//
-// The hold is the worker's memory of its values. A pinned value is one version for one task, with the id `SECRET.TASK`.
-// During a rotation, the second valid value has the id `SECRET.next` or `SECRET.previous`.
+// with a pinned value gets only that one, and never the value that the other tasks share. `value-id.ts` explains
+// the ids of values.
 
-import type { AssignedTask } from '../assignments/assignments.ts'
-import { secretIdOf } from '../assignments/value-id.ts'
+import type { AssignedTask } from '../assignments/assignment-set.ts'
+import { pinnedValueId, rotationValueIds, secretIdOf } from '../assignments/value-id.ts'
 import type { GrantReference } from '../catalogue/catalogue-events.ts'
-import { type HeldValue, type HoldState, pinnedValueId, rotationValueIds } from './hold-state.ts'
+import type { HeldValue, HoldState } from './hold-state.ts'
 
-type State = Pick<HoldState<AssignedTask>, 'listedSecrets' | 'taskCounts' | 'tasks' | 'values'>
+type State = HoldState<AssignedTask>
 
 /** Returns the value that a task gets for an id, or `undefined` if it is missing or not granted to the task. */
 export function findTaskValue(state: State, grant: AssignedTask, valueId: string): HeldValue | undefined {

@@ -6,8 +6,12 @@ import {
   plainClassOf,
   wrongArgument,
 } from '@leastwise/base'
-import { type AssignmentChange, type AssignmentSet, checkSet } from '../assignments/assignment-set.ts'
-import type { AssignedTask } from '../assignments/assignments.ts'
+import {
+  type AssignedTask,
+  type AssignmentChange,
+  type AssignmentSet,
+  checkSet,
+} from '../assignments/assignment-set.ts'
 import type { SecretCatalogueEvent } from '../catalogue/catalogue-events.ts'
 import type { GrantedTask } from '../catalogue/catalogue-parts.ts'
 import { checkEventTypes } from '../catalogue/event-types.ts'
