@@ -180,7 +180,7 @@ export const textTargets: Targets = {
   assignments: () => {
     const { events, sets } = JSON.parse(readVector('secrets/codecs.json').toString()) as Record<string, string[]>
     return {
-      files: /^secrets\/src\/(wire\/codecs|assignments\/assignment-set|catalogue\/event-types)/,
+      files: /^secrets\/src\/(wire\/codecs|assignments\/assignment-set)/,
       seeds: [...events!, ...sets!],
       inputs: 5000,
       run: (input) => {

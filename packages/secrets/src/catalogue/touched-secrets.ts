@@ -1,5 +1,4 @@
-import type { SecretCatalogueState } from './catalogue-parts.ts'
-import { partsOf } from './catalogue-state.ts'
+import { partsOf, type SecretCatalogueState } from './catalogue-state.ts'
 
 /**
  * Returns the ids of the secrets that were created, removed or changed between two states. The time taken grows only

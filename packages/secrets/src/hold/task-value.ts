@@ -4,7 +4,7 @@
 
 import type { AssignedTask } from '../assignments/assignment-set.ts'
 import { pinnedValueId, rotationValueIds, secretIdOf } from '../assignments/value-id.ts'
-import type { GrantReference } from '../catalogue/catalogue-events.ts'
+import type { GrantReference } from '../reference.ts'
 import type { HeldValue, HoldState } from './hold-state.ts'
 
 type State = HoldState<AssignedTask>

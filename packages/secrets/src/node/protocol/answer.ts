@@ -9,7 +9,7 @@
 
 import { isBytes } from '@leastwise/base'
 import type { AssignmentSet } from '../../assignments/assignment-set.ts'
-import type { GrantedTask } from '../../catalogue/catalogue-parts.ts'
+import type { GrantedTask } from '../../catalogue/catalogue-state.ts'
 import { SecretsError } from '../../errors.ts'
 import { checkId } from '../../limits.ts'
 import { decodeAssignmentSet, textOfOwnSet } from '../../wire/codecs.ts'

@@ -8,9 +8,13 @@
 
 import { checkNoInheritedZone, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
-import { byText } from '../../catalogue/catalogue-history.ts'
-import type { CatalogueParts, GrantedTask, TaskSet } from '../../catalogue/catalogue-parts.ts'
-import { partsOf } from '../../catalogue/catalogue-state.ts'
+import {
+  byText,
+  type CatalogueParts,
+  type GrantedTask,
+  partsOf,
+  type TaskSet,
+} from '../../catalogue/catalogue-state.ts'
 import { PersistentMap } from '../../catalogue/persistent-map.ts'
 import type { SentTask } from '../protocol/answer.ts'
 import type { SecretsState } from './secrets-state.ts'

@@ -1,9 +1,13 @@
 // Encodes the whole state of `openSecrets`. The removal of a secret writes such a snapshot, to erase the value from the
 // storage. To keep that fast, the JSON of each unchanged secret and grant is cached.
 
-import { eventOfTask, eventsOfSecret } from '../../catalogue/catalogue-history.ts'
-import type { CataloguedSecret, GrantedTask } from '../../catalogue/catalogue-parts.ts'
-import { partsOf } from '../../catalogue/catalogue-state.ts'
+import {
+  type CataloguedSecret,
+  eventOfTask,
+  eventsOfSecret,
+  type GrantedTask,
+  partsOf,
+} from '../../catalogue/catalogue-state.ts'
 import { type SecretsState, type StoredEvent, toStoredEvent } from './secrets-state.ts'
 
 const UTF8 = /* @__PURE__ */ new TextEncoder()
