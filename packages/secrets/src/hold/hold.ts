@@ -4,7 +4,7 @@
 import { FUNCTION, optional, type Rules, readOptions } from '@leastwise/base'
 import { type AssignedTask, type AssignmentSet, checkSet, FRESH_CURSOR } from '../assignments/assignment-set.ts'
 import { rotationValueIds } from '../assignments/value-id.ts'
-import { SIGNAL_OPTIONS } from '../delivery/place-options.ts'
+import { SIGNAL_OPTIONS } from '../delivery/mount-rules.ts'
 import { SecretsError } from '../errors.ts'
 import { checkId } from '../limits.ts'
 import type { SecretReader } from '../ports.ts'

@@ -1,5 +1,5 @@
 import { copyData, readOptions } from '@leastwise/base'
-import { SIGNAL_OPTIONS } from '../../delivery/place-options.ts'
+import { SIGNAL_OPTIONS } from '../../delivery/mount-rules.ts'
 import { SecretsError } from '../../errors.ts'
 import type { SecretReader } from '../../ports.ts'
 import { DEFAULT_FILE_MODE, type GrantReference } from '../../reference.ts'

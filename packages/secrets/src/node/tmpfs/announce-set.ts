@@ -12,7 +12,7 @@
 // `inTurns` works in batches, so each of its steps returns the number of bytes that it has written.
 
 import { closeSync, constants, fchmodSync, fstatSync, lutimesSync, openSync, readdirSync, renameSync } from 'node:fs'
-import type { SecretFile } from '../../secret-file.ts'
+import type { SecretFile } from '../../ports.ts'
 import { checkDevice, deviceAbove } from './anchor.ts'
 import { inTurns } from './in-turns.ts'
 import { isInPlace } from './placed-files.ts'

@@ -7,7 +7,7 @@
 // batches, so each of its steps returns the number of bytes that it has written.
 
 import { readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
-import type { SecretFile } from '../../secret-file.ts'
+import type { SecretFile } from '../../ports.ts'
 import { freeSet } from './former-sets.ts'
 import { inTurns } from './in-turns.ts'
 import { makeEmptySet, writeComingFile } from './staged-entries.ts'

@@ -4,7 +4,7 @@ import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, read
 import { join } from 'node:path'
 import { equalBytes } from '@leastwise/base'
 import { inSlices } from '@leastwise/base/node'
-import type { SecretFile } from '../../secret-file.ts'
+import type { SecretFile } from '../../ports.ts'
 
 /** Whether the path is a directory that this process's user owns. Another user can create a removed path again. */
 export function isOwnDirectory(path: string): boolean {

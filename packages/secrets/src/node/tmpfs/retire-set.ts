@@ -1,7 +1,7 @@
 // A set is a directory with one version of all files of a task. An exchange makes a new set current.
 // This is its second half: it tells the file watchers, and then removes the old values in the way that the caller asks.
 
-import type { SecretFile } from '../../secret-file.ts'
+import type { SecretFile } from '../../ports.ts'
 import { announceSet } from './announce-set.ts'
 import { freeSet, redirectSet } from './former-sets.ts'
 import type { SetWork, TaskSets } from './task-sets.ts'

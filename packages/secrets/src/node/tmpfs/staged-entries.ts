@@ -6,7 +6,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { closeSync, fchmodSync, mkdirSync, renameSync, rmdirSync } from 'node:fs'
-import type { FileOwner, SecretFile } from '../../secret-file.ts'
+import type { FileOwner, SecretFile } from '../../ports.ts'
 import { openInside } from './anchor.ts'
 import { COMING_FILE, OWNER_CHANGES, removeIfPresent } from './task-sets.ts'
 import { giveTo, writeSecretFile } from './write-secret-file.ts'

@@ -11,8 +11,8 @@
 
 import { closeSync, fchmodSync, symlinkSync, unlinkSync } from 'node:fs'
 import { SecretsError } from '../../errors.ts'
+import type { FileOwner, SecretFile } from '../../ports.ts'
 import { MAX_TARGET_BYTES } from '../../reference.ts'
-import type { FileOwner, SecretFile } from '../../secret-file.ts'
 import { systemCode } from '../system-error.ts'
 import { anchorOf, openInside } from './anchor.ts'
 import { inTurns } from './in-turns.ts'

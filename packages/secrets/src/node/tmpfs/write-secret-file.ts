@@ -14,7 +14,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { SecretsError } from '../../errors.ts'
-import type { FileOwner, SecretFile } from '../../secret-file.ts'
+import type { FileOwner, SecretFile } from '../../ports.ts'
 import { systemCode } from '../system-error.ts'
 import { anchorOf, openInside } from './anchor.ts'
 import { inTurns } from './in-turns.ts'
