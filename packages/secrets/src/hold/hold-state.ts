@@ -18,7 +18,9 @@ export interface HeldValue {
 export class HoldState<Task extends AssignedTask> {
   readonly values: Map<string, HeldValue> = new Map()
   readonly tasks: Map<string, Task> = new Map()
-  /** The ids that each task had when it arrived. Only they grant a secret, because the application can change its task. */
+  /**
+   * The ids that each task had when it arrived. Only they grant a secret, because the application can change its task.
+   */
   readonly grants: Map<string, AssignedTask> = new Map()
   /** The fields of each task when it was added. The caller may have changed the object since. */
   readonly fingerprints: Map<string, string | null> = new Map()
