@@ -70,6 +70,8 @@ export const OBJECT: Rule = {
   test: (value) => typeof value === 'object' && value !== null && !Array.isArray(value) && !isBytes(value),
 }
 
+/** For a number whose range a later step checks, with a coded error. */
+export const ANY_NUMBER: Rule = numberRule('a number', () => true)
 export const NUMBER: Rule = numberRule('a finite number', (number) => Number.isFinite(number))
 export const WHOLE_NUMBER: Rule = numberRule('a whole number', (number) => Number.isSafeInteger(number) && number >= 0)
 

@@ -6,10 +6,8 @@ export function createSerialQueue(): SerialQueue {
   let last: Promise<unknown> = Promise.resolve()
   return async (job) => {
     const earlier = last
-    let end = (): void => undefined
-    last = new Promise<void>((resolve) => {
-      end = resolve
-    })
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
+    last = ended
     await earlier
     try {
       // Only the caller waits for the job. With a second handler, V8 would leave the caller out of a stack trace.

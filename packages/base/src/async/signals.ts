@@ -81,10 +81,7 @@ export async function whenAborted(signal: AbortSignal): Promise<void> {
  * @throws the reason of `signal`.
  */
 export async function awaitUnlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  let fail: (reason: unknown) => void = () => undefined
-  const aborted = new Promise<never>((_resolve, reject) => {
-    fail = reject
-  })
+  const { promise: aborted, reject: fail } = Promise.withResolvers<never>()
   // `using` would add its helper of 1 kB to the bundle of each worker.
   const listener = onAbort(signal, () => fail(signal.reason))
   try {
