@@ -1,4 +1,4 @@
-import type { RandomSource } from './ports.ts'
+import type { RandomSource } from '@leastwise/base'
 
 /**
  * Returns `length` random bytes. Throws a `RangeError` if the source returns another number of bytes, because too few

@@ -1,7 +1,6 @@
-import { checkShape, checkString, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
+import { checkShape, checkString, encodeRandomId, ID_RANDOM_BYTES, type RandomSource } from '@leastwise/base'
 import { draw } from './draw.ts'
 import { TokenError } from './errors.ts'
-import type { RandomSource } from './ports.ts'
 
 // Specification: ids
 // - form: 25 characters `0-9a-z`. They come from 17 random bytes whose top bit is set: in base 36 these have 27 digits,

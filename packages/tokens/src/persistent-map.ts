@@ -92,22 +92,10 @@ function putAt<V>(node: MapNode<V>, leaf: Leaf<V>, depth: number): MapNode<V> {
   return { children: { ...node.children, [step]: child === undefined ? leaf : putAt(child, leaf, depth + 1) } }
 }
 
-/** Groups keys by the child in which they lie, below a branch of this depth. */
-function groupByStep(keys: readonly string[], depth: number): ReadonlyMap<string, readonly string[]> {
-  const keysByStep = new Map<string, string[]>()
-  for (const key of keys) {
-    const step = key.charAt(depth)
-    const group = keysByStep.get(step)
-    if (group === undefined) keysByStep.set(step, [key])
-    else group.push(key)
-  }
-  return keysByStep
-}
-
 /** Each of the keys must be at or below this node. Returns `null` if no entry is left. */
 function removeAt<V>(node: MapNode<V>, keys: readonly string[], depth: number): MapNode<V> | null {
   if ('key' in node) return null
-  const keysByStep = groupByStep(keys, depth)
+  const keysByStep = Map.groupBy(keys, (key) => key.charAt(depth))
   const children: Record<string, MapNode<V>> = {}
   for (const [step, child] of Object.entries(node.children)) {
     const keysBelow = keysByStep.get(step)

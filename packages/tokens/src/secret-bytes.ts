@@ -1,3 +1,5 @@
+import { toBytes } from '@leastwise/base'
+
 /** The key of the hook that Node's `inspect` calls. */
 export const INSPECT: symbol = Symbol.for('nodejs.util.inspect.custom')
 
@@ -61,4 +63,18 @@ export abstract class SecretBytes implements Disposable {
     this.#bytes.fill(0)
     this.#wiped = true
   }
+}
+
+/** Reads the argument of a secret's constructor. `name` begins the message of the `RangeError` for a wrong length. */
+export function readSecretBytes(name: string, given: Uint8Array, length: number): Uint8Array {
+  const bytes = toBytes('bytes', given)
+  if (bytes.length !== length) throw new RangeError(`${name} must have ${length} bytes, not ${bytes.length}`)
+  return bytes
+}
+
+/** Creates a secret, and wipes `bytes`. So the secret has the only copy. */
+export function moveIntoSecret<Secret>(SecretClass: new (bytes: Uint8Array) => Secret, bytes: Uint8Array): Secret {
+  const secret = new SecretClass(bytes)
+  bytes.fill(0)
+  return secret
 }

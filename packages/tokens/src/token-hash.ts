@@ -1,7 +1,6 @@
 // The registry stores only hashes of join tokens. So an attacker who reads its storage gets no token to join with.
 
-import { formatHex } from '@leastwise/base'
-import type { Digest } from './ports.ts'
+import { type Digest, formatHex } from '@leastwise/base'
 import { TOKEN_SECRET_BYTES, type TokenSecret } from './token-secret.ts'
 
 // This prefix separates the hash from other uses of SHA-256 on the same 16 bytes. The number is the version of the

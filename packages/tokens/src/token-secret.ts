@@ -1,7 +1,6 @@
-import { toBytes } from '@leastwise/base'
+import type { RandomSource } from '@leastwise/base'
 import { draw } from './draw.ts'
-import type { RandomSource } from './ports.ts'
-import { SecretBytes } from './secret-bytes.ts'
+import { moveIntoSecret, readSecretBytes, SecretBytes } from './secret-bytes.ts'
 
 /**
  * The length of a join token's secret: 128 bits, as in Docker Swarm. It cannot be guessed, so it is safe to store an
@@ -19,11 +18,7 @@ export class TokenSecret extends SecretBytes {
    * @throws RangeError if there are more or fewer bytes.
    */
   constructor(bytes: Uint8Array) {
-    const givenBytes = toBytes('bytes', bytes)
-    if (givenBytes.length !== TOKEN_SECRET_BYTES) {
-      throw new RangeError(`a token secret must have ${TOKEN_SECRET_BYTES} bytes, not ${givenBytes.length}`)
-    }
-    super(givenBytes)
+    super(readSecretBytes('a token secret', bytes, TOKEN_SECRET_BYTES))
   }
 
   override get kind(): 'token secret' {
@@ -33,8 +28,5 @@ export class TokenSecret extends SecretBytes {
 
 /** Creates a token secret from {@link TOKEN_SECRET_BYTES} random bytes. It calls the random source once. */
 export function createTokenSecret(random: RandomSource): TokenSecret {
-  const bytes = draw(random, TOKEN_SECRET_BYTES)
-  const secret = new TokenSecret(bytes)
-  bytes.fill(0)
-  return secret
+  return moveIntoSecret(TokenSecret, draw(random, TOKEN_SECRET_BYTES))
 }

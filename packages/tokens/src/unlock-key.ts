@@ -1,8 +1,7 @@
-import { decodeUnlockKey, encodeUnlockKey, toBytes } from '@leastwise/base'
+import { decodeUnlockKey, encodeUnlockKey, type RandomSource } from '@leastwise/base'
 import { draw } from './draw.ts'
 import { TokenError } from './errors.ts'
-import type { RandomSource } from './ports.ts'
-import { SecretBytes } from './secret-bytes.ts'
+import { moveIntoSecret, readSecretBytes, SecretBytes } from './secret-bytes.ts'
 
 /** The length of an unlock key: 256 bits. So the key needs no key stretching. */
 export const UNLOCK_KEY_BYTES = 32
@@ -17,11 +16,7 @@ export class UnlockKey extends SecretBytes {
    * @throws RangeError if there are more or fewer bytes.
    */
   constructor(bytes: Uint8Array) {
-    const given = toBytes('bytes', bytes)
-    if (given.length !== UNLOCK_KEY_BYTES) {
-      throw new RangeError(`an unlock key must have ${UNLOCK_KEY_BYTES} bytes, not ${given.length}`)
-    }
-    super(given)
+    super(readSecretBytes('an unlock key', bytes, UNLOCK_KEY_BYTES))
   }
 
   override get kind(): 'unlock key' {
@@ -43,10 +38,7 @@ export class UnlockKey extends SecretBytes {
  * ```
  */
 export function createUnlockKey(random: RandomSource): UnlockKey {
-  const bytes = draw(random, UNLOCK_KEY_BYTES)
-  const key = new UnlockKey(bytes)
-  bytes.fill(0)
-  return key
+  return moveIntoSecret(UnlockKey, draw(random, UNLOCK_KEY_BYTES))
 }
 
 /**
@@ -54,10 +46,7 @@ export function createUnlockKey(random: RandomSource): UnlockKey {
  * The public function of this name, in `parse.ts`, also reads untidy files.
  */
 export function parseUnlockKey(text: string): UnlockKey {
-  const bytes = decodeUnlockKey(text, TokenError)
-  const key = new UnlockKey(bytes)
-  bytes.fill(0)
-  return key
+  return moveIntoSecret(UnlockKey, decodeUnlockKey(text, TokenError))
 }
 
 /**

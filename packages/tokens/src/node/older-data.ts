@@ -3,7 +3,7 @@
 
 import { get } from '../persistent-map.ts'
 import { checkRoots } from '../registry/redeem-join-token.ts'
-import type { TokenRegistry } from '../registry/registry-state.ts'
+import type { TokenRegistry } from '../registry/state.ts'
 import type { TokenHash } from '../token-hash.ts'
 
 /** Throws `TOKEN_REVOKED` for a token of other roots. A token without a stored hash passes. */

@@ -3,9 +3,8 @@
 
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
-import { copyData, having, isError, optional, type Rules, readOptions } from '@leastwise/base'
+import { ANY_NUMBER, copyData, having, isError, optional, type Rules, readOptions } from '@leastwise/base'
 import { redact } from '../../../extras/leak-scanner/leak-redaction.ts'
-import { ANY_NUMBER } from '../../../registry/rules.ts'
 import { createByteScanner, MAX_MARK_BYTES, mayLeak } from './leak-bytes.ts'
 import { type FileFinding, leaksInName, type UnreadReason } from './leak-finding.ts'
 import { pointedAt } from './leak-pointer.ts'

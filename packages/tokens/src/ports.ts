@@ -1,1 +1,0 @@
-export type { Decider, Digest, RandomSource } from '@leastwise/base'
