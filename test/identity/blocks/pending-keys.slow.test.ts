@@ -15,6 +15,26 @@ function steppingClock() {
   return clock
 }
 
+describe('after a failed renewal, a worker asks for the same key', () => {
+  it.each(['goes on', 'restarts'])('if it %s, and for a new key in the renewal after that', async (how) => {
+    watchWarnings()
+    const [ca, store, clock, grant] = [await memoryCa(), memoryStore(), steppingClock(), newGrant()]
+    const join = async (csr: string): Promise<string> => await ca.sign(csr, grant)
+    const renew = vi.fn(join).mockRejectedValueOnce(new Error('outage'))
+    const options = { store, clock, trustBundle: ca.trustBundle, join, renew }
+    let worker = closedAtEnd(await openIdentity(options))
+    await expect(worker.renewNow()).rejects.toThrow('outage')
+    if (how === 'restarts') {
+      await worker.close()
+      worker = closedAtEnd(await openIdentity(options))
+    }
+    for (const _ of [1, 2]) await worker.renewNow()
+    const [failed, retried, next] = renew.mock.calls.map(([csr]) => parseCsr(csr).publicKey)
+    expect(retried).toEqual(failed)
+    expect(next).not.toEqual(failed)
+  })
+})
+
 describe('a server gets no certificate of a new root for a key on its leaked disk', () => {
   it.each(['goes on', 'restarts'])('if it %s after a failed renewal', async (how) => {
     watchWarnings()
@@ -26,6 +46,24 @@ describe('a server gets no certificate of a new root for a key on its leaked dis
     await ca.rotateRoot({ exposed: true })
     if (how === 'restarts') server = closedAtEnd(await openIdentity({ store, ca, clock }))
     await until('the end of the rotation', () => ca.nextRoot === null)
+    expect(keyOf(server.certificate)).not.toEqual(parseCsr(sign.mock.calls[0]![0] as string).publicKey)
+  })
+
+  it('if the write of its new key fails', async () => {
+    watchWarnings()
+    const [ca, store, clock] = [await memoryCa(), { ...memoryStore() }, steppingClock()]
+    const append = store.append
+    const write = vi.spyOn(store, 'append')
+    const onRenewalFailed = vi.fn()
+    const server = closedAtEnd(await openIdentity({ store, ca, clock, onRenewalFailed }))
+    const sign = vi.spyOn(ca, 'sign').mockRejectedValueOnce(new Error('outage'))
+    await expect(server.renewNow()).rejects.toThrow('outage')
+    // The first write of a rotation stores the roots, and the second one stores the key.
+    write.mockImplementationOnce(append).mockRejectedValue(new Error('the database is down'))
+    await ca.rotateRoot({ exposed: true })
+    await until('the failed write', () => onRenewalFailed.mock.calls.length === 2)
+    write.mockImplementation(append)
+    await server.renewNow()
     expect(keyOf(server.certificate)).not.toEqual(parseCsr(sign.mock.calls[0]![0] as string).publicKey)
   })
 

@@ -36,12 +36,10 @@ describe('the pause after failed renewals', () => {
 
   it('a short pause ends in time, although the renewer reads the clock during it', async () => {
     const clock = manualClock()
-    const expired = { notBefore: clock.now() - 2 * DAY_MS, notAfter: clock.now() - DAY_MS, certificateChain: '' }
+    const expired = { notBefore: clock.now() - 2 * DAY_MS, notAfter: clock.now() - DAY_MS }
     const attempts: number[] = []
     const renewer = createRenewer<typeof expired>({
       current: () => expired,
-      savedKey: null,
-      saveKey: async () => undefined,
       renew: async () => {
         attempts.push(clock.now())
         throw new Error('unreachable')

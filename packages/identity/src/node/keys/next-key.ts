@@ -57,6 +57,9 @@ export interface PendingKeyStore {
   readonly drop: () => void
 }
 
+/** The key of the next certificate, as one attempt to renew uses it. */
+export type NextKey = Pick<PendingKeyStore, 'hold' | 'take' | 'wasAsked'>
+
 /**
  * The error codes after which a certificate request is not repeated. The request's result is unusable, and the same
  * request would give the same result.
@@ -67,6 +70,7 @@ const NON_RETRYABLE_ERROR_CODES: ReadonlySet<string> = new Set([
   'TRUST_BUNDLE_UNRELATED',
 ])
 
+/** Keeps the pending key in memory, for a node that can save its key but cannot read it back, such as an agent. */
 export function createPendingKeyStore({
   kept: savedKey,
   save,

@@ -1,6 +1,6 @@
 import { createNotifier, readMonotonic } from '@leastwise/base'
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } from '@leastwise/identity/internal'
-import { createRenewer, type NextKey, type Renewer } from '@leastwise/identity/node/internal'
+import { createPendingKeyStore, createRenewer, type Renewer } from '@leastwise/identity/node/internal'
 import { randomFraction } from '../../client/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../client/events.ts'
 import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
@@ -74,6 +74,20 @@ function needsShortPause({ renewalJwt }: RunAgentOptions, failure: unknown, expi
   return code === 'MANAGER_UNREACHABLE' && expired()
 }
 
+/** Keeps the key of the next certificate. `pendingCsr` returns its request, if a manager may have granted that. */
+function keepNextKey(options: RunAgentOptions, current: () => NodeCredentials) {
+  let savedKey = options.recoveryKey ?? null
+  const nextKey = createPendingKeyStore({
+    kept: savedKey,
+    own: current,
+    save: async (key) => {
+      await options.saveRecoveryKey?.(key)
+      savedKey = key
+    },
+  })
+  return { nextKey, pendingCsr: () => (nextKey.wasAsked() ? (savedKey?.csr ?? null) : null) }
+}
+
 /**
  * Renews the node's certificate when the renewal is due or a manager requests it. Also recovers the identity after the
  * certificate has expired.
@@ -111,7 +125,7 @@ export function createCertificateRenewer(
     request()
   }
 
-  let savedKey = options.recoveryKey ?? null
+  const { nextKey, pendingCsr } = keepNextKey(options, current)
   /** True if the certificate for the pending key has to be fetched, because the current one is not accepted. */
   let isGranted = false
   let isBehind = false
@@ -122,7 +136,7 @@ export function createCertificateRenewer(
     ...options,
     current,
     open: () => identity.linkAnonymously(address(), current()),
-    pendingCsr: () => (renewer.wasAsked() ? (savedKey?.csr ?? null) : null),
+    pendingCsr,
     onGranted: () => {
       isGranted = true
       askForRenewal()
@@ -135,7 +149,7 @@ export function createCertificateRenewer(
       }),
   })
 
-  const obtain = async (isExpired: boolean, nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
+  const obtain = async (isExpired: boolean, signal: AbortSignal): Promise<NodeCredentials> => {
     const line = { identity, address, emit: activity.emit, pauses }
     const fetches = isGranted
     isGranted = false
@@ -151,14 +165,14 @@ export function createCertificateRenewer(
     return await returnToRestoredManager(options, { ...line, setActive: activity.set, watch }, nextKey, signal)
   }
 
-  const renew = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
+  const renew = async (signal: AbortSignal): Promise<NodeCredentials> => {
     renewing = true
     requested = false
     activity.set(true)
     if (expired()) wokenAt = readMonotonic(clock)
     const [wasExpired, wasAsked, wasGranted] = [expired(), asked, isGranted]
     try {
-      const next = await identity.adopt(await obtain(wasExpired, nextKey, signal))
+      const next = await identity.adopt(await obtain(wasExpired, signal))
       const reason = wasExpired || isReturning() ? 'recovered' : wasAsked ? 'asked' : 'due'
       asked = false
       mayBeOld = wasGranted || isBehind
@@ -166,8 +180,12 @@ export function createCertificateRenewer(
       expiryEnded.request()
       certified.request()
       emit({ type: 'renewed', credentials: next, reason })
+      // The key has its certificate now, so the next renewal needs a new key.
+      nextKey.drop()
       return next
     } catch (error) {
+      // The key stays for the retry, unless the error shows that the same request can never succeed.
+      nextKey.failed(error)
       if (isEvictionError(error)) onEvicted(error)
       throw error
     } finally {
@@ -180,11 +198,6 @@ export function createCertificateRenewer(
   let failure: unknown = null
   const renewer: Renewer<NodeCredentials> = createRenewer({
     current,
-    savedKey,
-    saveKey: async (key) => {
-      await options.saveRecoveryKey?.(key)
-      savedKey = key
-    },
     renew,
     clock,
     jitter: () => randomFraction(random),
@@ -213,7 +226,7 @@ export function createCertificateRenewer(
     renewIfExpired,
     whenIdle: activity.whenIdle,
     retryNow: () => (failure !== null && !renewing ? request() : undefined),
-    wasAsked: renewer.wasAsked,
+    wasAsked: nextKey.wasAsked,
     certified,
     expiryEnded,
   }

@@ -7,7 +7,6 @@ import { IdentityError } from '../../../errors.ts'
 import type { Eviction } from '../../../eviction/eviction.ts'
 import { evictionHitting } from '../../../eviction/eviction-set.ts'
 import { atTime } from '../../../helpers/duration.ts'
-import type { NextKey } from '../../keys/renewer.ts'
 import type { Credentials } from '../credentials.ts'
 import { isOtherWriterError, ONE_PROCESS } from './identity-file.ts'
 import { type ChooseKey, createKeyChoice } from './renewal-key.ts'
@@ -26,7 +25,7 @@ export interface RenewalParts extends RequestParts {
 
 export interface Attempts {
   /** Makes one attempt, and tells the application of its outcome. */
-  readonly run: (nextKey: NextKey, signal: AbortSignal) => Promise<Credentials>
+  readonly run: (signal: AbortSignal) => Promise<Credentials>
   readonly isRunning: () => boolean
   /** Whether a list or the last refusal of a renewal says that this node is evicted. */
   readonly isEvicted: () => boolean
@@ -41,10 +40,10 @@ export function createAttempts(parts: RenewalParts): Attempts {
   let isRunning = false
   let isRefusedAsEvicted = false
 
-  const run: Attempts['run'] = async (nextKey, signal) => {
+  const run: Attempts['run'] = async (signal) => {
     isRunning = true
     try {
-      await renewOrTakeOver(parts, chooseKey, nextKey, signal)
+      await renewOrTakeOver(parts, chooseKey, signal)
       isRefusedAsEvicted = false
       parts.onRenewed()
       for (const listener of successListeners) listener()
@@ -74,12 +73,7 @@ const MAX_REQUESTS = 3
  * Renews, unless another process on the same store has just done so. It takes over that process's certificate first,
  * because the CA would take a request with the replaced one for that of a copied machine.
  */
-async function renewOrTakeOver(
-  parts: RenewalParts,
-  chooseKey: ChooseKey,
-  nextKey: NextKey,
-  signal: AbortSignal,
-): Promise<void> {
+async function renewOrTakeOver(parts: RenewalParts, chooseKey: ChooseKey, signal: AbortSignal): Promise<void> {
   const { credentials, file, clock } = parts
   for (let requestNumber = 1; ; requestNumber += 1) {
     if (await credentials.takeOver()) {
@@ -88,7 +82,7 @@ async function renewOrTakeOver(
       if (isGoodEnough) return
     }
     try {
-      await requestAndStore(parts, chooseKey, nextKey, signal)
+      await requestAndStore(parts, chooseKey, signal)
       return
     } catch (error) {
       // If the other process has written during the request, the next round begins with its certificate. Only an

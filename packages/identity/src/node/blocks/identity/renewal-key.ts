@@ -2,18 +2,16 @@
 // A renewal normally asks for a new key. That key is stored as pending before the request leaves, and each retry asks
 // for it again. Otherwise the CA would take a retry after a lost response for a copy of the machine.
 //
-// Three keys occur here:
+// Two keys occur here, and both are read from the identity's record:
 // - The last key is the key of the certificate that was issued last.
-// - `pendingKey` is the pending key in the identity's file. Another process on the same store may have written it.
-// - `keyStore` holds the pending key of this process in memory. `take` returns that key, or else creates a new one and
-//   writes it to the file. `drop` forgets the key in memory.
+// - `pendingKey` is the key of the open request. Another process on the same store may have written it. This process
+//   then repeats the request of the other one.
 
 import { equalBytes } from '@leastwise/base'
 import { isWithin } from '../../../certificate/validity.ts'
 import { addKeyLink } from '../../../recovery/key-links.ts'
 import { createCsr } from '../../../request/csr.ts'
-import type { PendingKey, PendingKeyStore } from '../../keys/next-key.ts'
-import type { NextKey } from '../../keys/renewer.ts'
+import { createPendingKey, type PendingKey } from '../../keys/next-key.ts'
 import { openSigner } from '../../keys/signer.ts'
 import type { IdentityFile } from './identity-file.ts'
 import type { LiveCredentials } from './live-credentials.ts'
@@ -26,7 +24,7 @@ export interface RenewalKeyParts {
 }
 
 /** Returns the key of the next certificate, and the key links: signatures by which each key has named the next. */
-export type ChooseKey = (nextKey: NextKey, now: number) => Promise<{ key: PendingKey; keyLinks: Uint8Array }>
+export type ChooseKey = (now: number) => Promise<{ key: PendingKey; keyLinks: Uint8Array }>
 
 /**
  * Switches to the certificate that the renewal should show. One that was issued while the clocks were ahead is not
@@ -41,53 +39,16 @@ export function chooseCertificate({ credentials, file }: RenewalKeyParts, now: n
   if (isWithin(choice, now)) credentials.fallBackTo(choice)
 }
 
-/** The pending key of a server may have leaked with the old root's key. So each rotation replaces it once. */
-function createServerChoice(credentials: LiveCredentials): (keyStore: PendingKeyStore) => Promise<PendingKey> {
-  // While the trust bundle stays the same, each retry keeps the pending key.
-  let rootsAtLastChoice = ''
-  return async (keyStore) => {
-    const { trustBundle } = credentials.current()
-    // A certificate that is not from the newest root shows that a rotation has begun.
-    const mayHaveLeaked = !credentials.hasNewestRoot() && rootsAtLastChoice !== trustBundle
-    if (mayHaveLeaked) keyStore.drop()
-    rootsAtLastChoice = trustBundle
-    return await keyStore.take()
-  }
-}
-
-type WorkerChoice = (
-  keyStore: PendingKeyStore,
-  pendingKey: PendingKey | null,
-  wantsLastKey: boolean,
-) => Promise<PendingKey>
-
-/**
- * Chooses a worker's new key. Several processes may share the worker's store, so the pending key in the file decides:
- * - If this process has taken that key, the retry asks for it again.
- * - If another process has stored a new key, this process repeats the request of the other one.
- * - If the file has no pending key, or only the last key (`wantsLastKey`), a new key is created.
- */
-function createWorkerChoice(file: IdentityFile): WorkerChoice {
-  // The pending key that this process has last taken. Another one in the file is from another process.
-  let keyOfThisProcess = file.record().pendingKey
-  return async (keyStore, pendingKey, wantsLastKey) => {
-    const isOfThisProcess =
-      pendingKey !== null && keyOfThisProcess !== null && equalBytes(pendingKey.publicKey, keyOfThisProcess.publicKey)
-    if (!isOfThisProcess) {
-      // The file does not have the key in memory, so that key is outdated.
-      keyStore.drop()
-      if (pendingKey !== null && !wantsLastKey) return pendingKey
-    }
-    keyOfThisProcess = await keyStore.take()
-    return keyOfThisProcess
-  }
+async function storeNewKey(file: IdentityFile): Promise<PendingKey> {
+  const pendingKey = await createPendingKey()
+  await file.update(() => ({ pendingKey }))
+  return pendingKey
 }
 
 /** Normally chooses a new key. A worker that has gone back to its previous certificate asks for its last key again. */
 export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): ChooseKey {
-  const nextKeyOfServer = createServerChoice(credentials)
-  const nextKeyOfWorker = createWorkerChoice(file)
-  return async (nextKey, now) => {
+  let rootsAtLastChoice = ''
+  return async (now) => {
     const { credentials: lastIssued, pendingKey, keyLinks } = file.record()
     const credentialsInUse = credentials.current()
     const { nodeId, clusterId, serial, privateKey } = lastIssued ?? credentialsInUse
@@ -108,10 +69,16 @@ export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): 
       return { key, keyLinks }
     }
 
-    // All other renewals ask for a new key, which the last key names in a new key link.
-    // `nextKey` is the whole `keyStore`, but its public type hides `drop`.
-    const keyStore = nextKey as PendingKeyStore
-    const key = await (hasCa ? nextKeyOfServer(keyStore) : nextKeyOfWorker(keyStore, pendingKey, wantsLastKey))
+    // The pending key of a server may have leaked with the old root's key. So each rotation replaces it once, and each
+    // retry keeps it while the trust bundle stays the same. A certificate that is not from the newest root shows that a
+    // rotation has begun.
+    const { trustBundle } = credentialsInUse
+    const mayHaveLeaked = hasCa && !credentials.hasNewestRoot() && rootsAtLastChoice !== trustBundle
+    const key = pendingKey === null || wantsLastKey || mayHaveLeaked ? await storeNewKey(file) : pendingKey
+    // This must follow the write. If that fails, the record still has the key that may have leaked.
+    rootsAtLastChoice = trustBundle
+
+    // The last key names the new key in a new key link.
     const linksToKey = await addKeyLink(keyLinks, { clusterId, nodeId, former: lastKey, nextKey: key.publicKey })
     return { key, keyLinks: linksToKey }
   }

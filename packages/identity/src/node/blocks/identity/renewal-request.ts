@@ -9,7 +9,6 @@ import { asError, errorCodeOf, saysEvicted } from '@leastwise/base'
 import type { Block } from '@leastwise/base/node'
 import { IdentityError } from '../../../errors.ts'
 import type { PendingKey } from '../../keys/next-key.ts'
-import type { NextKey } from '../../keys/renewer.ts'
 import { type CertificateRequest, type Credentials, createRequestDeadline, requestCredentials } from '../credentials.ts'
 import type { ReturnClaim } from '../return-request.ts'
 import type { IdentityEvictions } from './identity-evictions.ts'
@@ -32,18 +31,13 @@ export interface RequestParts extends RenewalKeyParts {
   readonly onOtherNode: ((issued: Credentials) => void) | undefined
 }
 
-export async function requestAndStore(
-  parts: RequestParts,
-  chooseKey: ChooseKey,
-  nextKey: NextKey,
-  stopped: AbortSignal,
-): Promise<void> {
+export async function requestAndStore(parts: RequestParts, chooseKey: ChooseKey, stopped: AbortSignal): Promise<void> {
   const { credentials, clock } = parts
   // The answer is verified with the newest roots, because a rotation may be the reason for this renewal.
   await credentials.followRoots()
   // This switches to the previous certificate if the last one is not valid yet.
   chooseCertificate(parts, clock.now())
-  const { key, keyLinks } = await chooseKey(nextKey, clock.now())
+  const { key, keyLinks } = await chooseKey(clock.now())
   const { nodeId, clusterId, trustBundle, notAfter } = credentials.current()
   const at = clock.now()
   stopped.throwIfAborted()
