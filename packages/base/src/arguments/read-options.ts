@@ -77,7 +77,8 @@ export function readOptions<Options extends object>(
 
   // This keeps the options whose key is a symbol. The loop adds those that the caller's object inherits.
   const options = Object.assign(Object.create(null), given) as Record<string, unknown>
-  for (const [name, rule] of Object.entries<Rule>(rules)) {
+  for (const name of Object.keys(rules)) {
+    const rule: Rule = rules[name as OptionName<Options>]
     const value = name in options ? options[name] : readField(given, name as keyof Options)
     const isPresent = value !== undefined || isGiven(given, name)
     if (isPresent || rule.mayBeOmitted !== true) checkArgument(call, name, value, rule)
