@@ -5,11 +5,11 @@
 // the operator. It remembers the root and the versions of the last publication, so that an older folder is refused.
 
 import { join } from 'node:path'
-import { TrustError } from '../errors.ts'
-import { decodeSeen, encodeSeen } from '../verify/seen.ts'
+import { TrustError, type TrustErrorCode } from '../errors.ts'
+import { decodeSeen, encodeSeen, type Seen } from '../verify/seen.ts'
 import { fileMemory } from './file-memory.ts'
-import { readOwnPublication } from './own-publication.ts'
-import { type Publication, writePublication } from './publication.ts'
+import { type Publication, readPublication, writePublication } from './publication.ts'
+import { directorySource } from './sources.ts'
 
 export interface PublicFolder {
   readonly path: string
@@ -23,6 +23,29 @@ export interface PublicFolder {
   /** Writes a publication, and remembers its versions. `previous` is null for the first one. */
   readonly store: (next: Publication, previous: Publication | null) => Promise<void>
 }
+
+const MERGE_REMEDY =
+  'Git cannot merge signed files, so after a conflict take public, sealed and keys/seen from the operator who has published last'
+
+/** The remedies for an operator. Those of the verifier are for a node, which can ask another source. */
+const REMEDIES: Partial<Record<TrustErrorCode, string>> = {
+  METADATA_MALFORMED: MERGE_REMEDY,
+  METADATA_MIXED: MERGE_REMEDY,
+  METADATA_TOO_LARGE: MERGE_REMEDY,
+  METADATA_ROLLED_BACK:
+    'get the newest folder public. If you have dropped your own changes on purpose, take keys/seen from another operator',
+}
+
+/** Reads and verifies the signed metadata in an operator's folder `public`. It must not be older than `seen`. */
+const readOwnPublication = async (folder: string, seen: Seen): Promise<Publication> =>
+  await readPublication(directorySource(folder), seen).catch((error: unknown) => {
+    if (!(error instanceof TrustError)) throw error
+    // A message has the form `problem; remedy`. The problem stays, and the remedy is replaced.
+    const [problem = ''] = error.message.split('; ')
+    const remedy = REMEDIES[error.code]
+    if (remedy === undefined) throw error
+    throw new TrustError(error.code, `the folder public is refused: ${problem}; ${remedy}`, { cause: error })
+  })
 
 function withUsedVersions(publication: Publication, usedVersions: ReadonlyMap<string, number>): Publication {
   const versions = new Map<string, number>()

@@ -2,21 +2,22 @@
 // process has taken the directory over. Errors of the system become coded errors.
 
 import { constants } from 'node:fs'
-import { type FileHandle, open, readdir, rename, rm, unlink } from 'node:fs/promises'
-import { join } from 'node:path'
+import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { checkString } from '@leastwise/base'
-import { replaceAtomically, syncDirectory, syncFile } from '@leastwise/base/node'
+import { hasModeBits, replaceAtomically, syncDirectory, syncFile } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
 import { temporaryName } from '../../format/file-names.ts'
 import type { LogFiles, ReadHandle } from '../../ports.ts'
 import { appendHandle } from './append-handle.ts'
 import { lockDirectory } from './directory-lock.ts'
-import { enterDirectory } from './enter-directory.ts'
 import { flusher } from './flush.ts'
-import { guarded, ifThere, systemError } from './system-error.ts'
+import { guarded, ifThere, isAbsent, isPresent, systemError } from './system-error.ts'
 import { type TakeoverWatch, watchForTakeover } from './takeover.ts'
 
 const PRIVATE_FILE = 0o600
+const PRIVATE_DIRECTORY = 0o700
+const OTHERS_WRITE = 0o022
 
 /**
  * The files that logs have open. Node ends the process when it collects an open `FileHandle` as garbage, and an
@@ -111,6 +112,39 @@ async function replaceByCopy(path: string, temporary: string): Promise<void> {
     await original.close()
   }
 }
+
+/**
+ * Checks that a directory exists, belongs to this user and cannot be written by others. Returns false if it is absent
+ * and not to be created. A new one gets mode 0700.
+ *
+ * @throws {@link RaftLogError} `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE` or `DISK_FULL`.
+ */
+async function enterDirectory(directory: string, create: boolean): Promise<boolean> {
+  try {
+    if (create) await makeDirectory(directory)
+    const stats = await stat(directory)
+    if (!stats.isDirectory()) throw unsafe('is not a directory; give the directory itself')
+    const me = process.geteuid?.()
+    if (me !== undefined && stats.uid !== me) throw unsafe('belongs to another user; run this as that user')
+    if (hasModeBits(stats, OTHERS_WRITE)) throw unsafe('can be written by other users; set its mode to 0700')
+    return true
+  } catch (error) {
+    if (isAbsent(error) && !create) return false
+    throw systemError(error)
+  }
+}
+
+async function makeDirectory(directory: string): Promise<void> {
+  try {
+    await mkdir(directory, { mode: PRIVATE_DIRECTORY })
+    // Without a flush of its parent, a power failure could remove the new directory with all its files.
+    await syncDirectory(dirname(directory))
+  } catch (error) {
+    if (!isPresent(error)) throw error
+  }
+}
+
+const unsafe = (what: string): RaftLogError => new RaftLogError('DIRECTORY_UNSAFE', `the log directory ${what}`)
 
 /**
  * Returns the {@link LogFiles} for a directory on disk. It creates files with mode 0600, and the directory with 0700.

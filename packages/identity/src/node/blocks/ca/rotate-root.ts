@@ -6,15 +6,18 @@
 import { equalBytes } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
 import { parseCertificate } from '../../../certificate/certificate.ts'
+import { valuesOf } from '../../../collections/sharded-map.ts'
 import { IdentityError } from '../../../errors.ts'
+import type { Authority } from '../../../issuing/authority.ts'
 import { EVICTION_MARGIN_MS } from '../../../membership/membership.ts'
+import { checkIssuerPermitsRoles } from '../../../rotation/permitted-roles.ts'
 import { MAX_CHAIN_CERTIFICATES } from '../../../verifying/chain.ts'
 import { authorityOf, type CaState } from './ca-events.ts'
 import { type Issuer, type Issuers, tryExternalCa } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
+import { zoneOf } from './ca-nodes.ts'
 import { type CaRootOptions, isKeyFile, prepareRoot, readRoot } from './ca-root.ts'
 import { decideRotationStart, isExposed, markExposed, targetOf } from './ca-rotation.ts'
-import { checkPermitsRoles } from './permitted-roles.ts'
 
 type Rotation = CaRootOptions & { readonly exposed?: boolean }
 
@@ -24,6 +27,20 @@ function checkUnusedKey({ roots, formerRoots }: CaState, root: string): void {
   const usedRoots = [...formerRoots, ...roots.map(({ certificate }) => certificate)]
   if (usedRoots.some((pem) => equalBytes(parseCertificate(pem).publicKey, publicKey)))
     throw new IdentityError('ROTATION_TARGET_UNFIT', 'this CA has used that key before; after a leak, give a new key')
+}
+
+/**
+ * A root may have name constraints, which limit the roles that it can certify. A new root issues at once, and a
+ * rotation cannot be aborted. So the root must permit each role that is in use.
+ */
+function checkPermitsRoles(state: CaState, newIssuer: Authority): void {
+  const { clusterId } = authorityOf(state)
+  checkIssuerPermitsRoles(newIssuer.certificate, () =>
+    [...valuesOf(state.members.nodes)].map((node) => {
+      const zone = zoneOf(node)
+      return { nodeId: node.nodeId, role: node.role, clusterId, ...(zone === undefined ? {} : { zone }) }
+    }),
+  )
 }
 
 const lacksStoredKey = ({ roots }: CaState): boolean => roots[0]?.privateKey === null

@@ -2,19 +2,18 @@
 // no token and no network. Its first certificate has the role manager.
 
 import { encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
-import { type Block, systemDigest } from '@leastwise/base/node'
+import { type Block, emitWarning, systemDigest } from '@leastwise/base/node'
 import { IdentityError } from '../../../errors.ts'
 import { isNodeEvicted } from '../../../eviction/eviction-set.ts'
 import { createPendingKey } from '../../keys/next-key.ts'
-import type { Ca } from '../ca/ca-types.ts'
-import { linkOf } from '../ca/read-ca-link.ts'
+import type { Ca, CaNode } from '../ca/ca-types.ts'
+import { linkOf, watchOf } from '../ca/read-ca-link.ts'
 import { evictionsOfCa } from '../identity/identity-evictions.ts'
 import type { IdentityFile } from '../identity/identity-file.ts'
 import type { OpenIdentity } from '../identity/identity-types.ts'
 import { identityOfAnotherCa, joinAndSave } from '../identity/join.ts'
 import { openSeenEvictions } from '../identity/seen-evictions.ts'
 import { storedIdentityIn } from './open-by-join.ts'
-import { watchOwnStanding } from './own-standing.ts'
 import { type RenewalListeners, runIdentity } from './running-identity.ts'
 import { caInProcess } from './upstream.ts'
 
@@ -26,6 +25,33 @@ async function firstNodeId(file: IdentityFile): Promise<string> {
   const pendingKey = file.record().pendingKey ?? (await createPendingKey())
   await file.update(() => ({ pendingKey }))
   return encodeRandomId(systemDigest.sha256(pendingKey.publicKey).subarray(0, ID_RANDOM_BYTES))
+}
+
+/**
+ * Warns a server of its own eviction or demotion, until its identity closes. It also sees the changes of other
+ * processes. A server is one of `ca.nodes()`, so a cleanup can hit it by mistake, and only its workers would see
+ * errors.
+ */
+function watchOwnStanding(block: Block, ca: Ca, nodeId: string): void {
+  const watch = watchOf(ca)
+  // The standing is `evicted`, or the role of the node. It is undefined if the CA does not know the node.
+  const readStanding = (): string | undefined =>
+    watch.isEvicted(nodeId) ? 'evicted' : (watch.node(nodeId) as CaNode | null)?.role
+  let standing = readStanding()
+  const stopWatching = watch.follow(() => {
+    const formerStanding = standing
+    standing = readStanding()
+    if (standing === formerStanding) return
+    if (standing === 'evicted')
+      emitWarning(
+        `the CA has evicted this server's own node ${nodeId}, so workers refuse this server; to give it a new id, stop it and remove ${storedIdentityIn(block)}`,
+      )
+    if (standing === 'worker')
+      emitWarning(
+        `the CA has demoted this server's own node ${nodeId}, so workers refuse this server; to undo that, call ca.setRole with this id and the role manager`,
+      )
+  })
+  block.closing.addEventListener('abort', stopWatching)
 }
 
 export async function openWithCa(
