@@ -28,7 +28,7 @@ import { type FileOwner, Secret, type SecretFile, SecretsError } from '@leastwis
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { MAX_SECRET_BYTES } from '../../../../packages/secrets/src/limits.ts'
 import { tmpfsCandidates } from '../../../../packages/secrets/src/node/tmpfs/choose-tmpfs.ts'
-import { swapActive } from '../../../../packages/secrets/src/node/tmpfs/swap.ts'
+import { swapActive } from '../../../../packages/secrets/src/node/tmpfs/prove-tmpfs.ts'
 import { openTmpfsMount } from '../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { fullMountContract, secretMountContract } from '../../../ports/secret-mount.ts'
 import { machineHas, requires } from '../../../support/probes.ts'

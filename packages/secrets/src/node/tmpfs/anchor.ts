@@ -6,6 +6,11 @@ import { dirname } from 'node:path'
 import { hasProcFile } from '@leastwise/base/node'
 import { SecretsError } from '../../errors.ts'
 
+/** The flags of open(2) for a directory. They refuse a symbolic link. */
+export const OPEN_DIRECTORY: number = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW
+/** The flags of open(2) for reading a file. If it was replaced by a link or a pipe, they neither follow nor block. */
+export const OPEN_FOR_READING: number = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+
 /** The path `/proc/PID/fd` of this process. It is resolved at the first use, so that an import reads no file. */
 let descriptorDirectory: string | null | undefined
 
@@ -43,12 +48,28 @@ export const deviceAbove = (path: string): number => statSync(dirname(path)).dev
  * @throws {@link SecretsError} `MOUNT_FAILED` when another file system is mounted there.
  */
 export function openInside(path: string): number {
-  const descriptor = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW)
+  const descriptor = openSync(path, OPEN_DIRECTORY)
   try {
     checkDevice(fstatSync(descriptor), deviceAbove(path))
     return descriptor
   } catch (error) {
     closeSync(descriptor)
     throw error
+  }
+}
+
+/**
+ * Keeps a directory open while `use` runs. `use` gets a path through the open descriptor, so it works on the same
+ * directory even if that is renamed.
+ */
+export async function whileOpen(
+  path: string,
+  use: (anchor: string, descriptor: number) => Promise<void>,
+): Promise<void> {
+  const descriptor = openInside(path)
+  try {
+    await use(anchorOf(descriptor, path), descriptor)
+  } finally {
+    closeSync(descriptor)
   }
 }

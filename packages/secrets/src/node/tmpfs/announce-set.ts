@@ -1,23 +1,19 @@
-// Tells file watchers that the files of a task have changed.
+// Tells file watchers that the files of a task have changed. `task-sets.ts` explains the sets.
 //
-// A set is a directory with one version of all files of a task. An exchange fills another set, and then points the link
-// `..data` to it. That last step is the swap. A watcher, such as the library chokidar, can miss the swap in two ways:
+// The last step of an exchange is the swap, which points the link `..data` to another set. A watcher, such as the
+// library chokidar, can miss the swap in two ways:
 //
 // - A watch on `..data` stays with the set that was current when the watch began. That may be a former set by now.
 // - If an exchange reuses the watched set, the events come during the filling, before `..data` leads to the new values.
 //
-// So after the swap, `announceSet` gives each file of each set an event. That includes the former sets: the
-// `redirected` ones, which still have their old values, and the `free` ones, which wait for reuse.
-//
-// `inTurns` works in batches, so each of its steps returns the number of bytes that it has written.
+// So after the swap, `announceSet` gives each file of each set an event, also in the redirected and the free sets.
 
-import { closeSync, constants, fchmodSync, fstatSync, lutimesSync, openSync, readdirSync, renameSync } from 'node:fs'
+import { closeSync, fchmodSync, fstatSync, lutimesSync, openSync, readdirSync, renameSync } from 'node:fs'
 import type { SecretFile } from '../../ports.ts'
-import { checkDevice, deviceAbove } from './anchor.ts'
-import { inTurns } from './in-turns.ts'
+import { checkDevice, deviceAbove, OPEN_FOR_READING, whileOpen } from './anchor.ts'
+import { inTurns, writeInTurns } from './in-turns.ts'
 import { isInPlace } from './placed-files.ts'
-import { writeComingFile } from './staged-entries.ts'
-import { COMING_FILE, removeIfPresent, type SetWork, whileOpen, whileWritable } from './task-sets.ts'
+import { COMING_FILE, removeIfPresent, type SetWork, whileWritable, writeComingFile } from './task-sets.ts'
 
 /** The time until {@link remindWatchers}. chokidar 3 drops the events of a file for 5 ms after the first one. */
 export const REMINDER_DELAY_MS = 25
@@ -43,7 +39,7 @@ async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files:
     const copyPath = `${taskPath}/${COMING_FILE}`
     try {
       await whileWritable(`${taskPath}/${sets.current}`, sets.owner, async (setPath) => {
-        await inTurns(files, mayGoOn, (file) => {
+        await writeInTurns(files, mayGoOn, (file) => {
           const path = `${setPath}/${file.name}`
           // The caller owns the value, and may have overwritten its bytes since the exchange. So the value is written
           // again only if it still equals the file.
@@ -52,7 +48,6 @@ async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files:
             touch(copyPath)
             renameSync(copyPath, path)
           } else touch(path)
-          return file.value.sizeBytes
         })
       })
     } finally {
@@ -64,10 +59,7 @@ async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files:
 async function touchFiles({ directory, mayGoOn }: SetWork, setName: string): Promise<void> {
   mayGoOn()
   await whileOpen(`${directory}/${setName}`, async (setPath) => {
-    await inTurns(readdirSync(setPath), mayGoOn, (name) => {
-      touch(`${setPath}/${name}`)
-      return 0
-    })
+    await inTurns(readdirSync(setPath), mayGoOn, (name) => touch(`${setPath}/${name}`))
   })
 }
 
@@ -101,10 +93,7 @@ export async function remindWatchers({ directory, sets, mayGoOn }: SetWork): Pro
   const device = deviceAbove(directory)
   await whileOpen(`${directory}/${sets.current}`, async (setPath) => {
     await inTurns(sets.names, mayGoOn, (fileName) => {
-      const descriptor = openSync(
-        `${setPath}/${fileName}`,
-        constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
-      )
+      const descriptor = openSync(`${setPath}/${fileName}`, OPEN_FOR_READING)
       try {
         const stats = fstatSync(descriptor)
         checkDevice(stats, device)
@@ -112,7 +101,6 @@ export async function remindWatchers({ directory, sets, mayGoOn }: SetWork): Pro
       } finally {
         closeSync(descriptor)
       }
-      return 0
     })
   })
 }

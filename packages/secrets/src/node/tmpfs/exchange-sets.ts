@@ -1,24 +1,20 @@
 // Replaces the files of a task. One rename makes a complete new set current, so no reader mixes old and new values.
-//
-// A set is a subdirectory with one version of all files, and the link `..data` points to the current one. A free set is
-// a former one whose values are wiped. `mayGoOn` throws if the work must stop.
-//
-// `COMING_FILE` and `COMING_LINK` are the temporary names of a file and a link before their rename. `inTurns` works in
-// batches, so each of its steps returns the number of bytes that it has written.
+// `task-sets.ts` explains the sets.
 
 import { readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import type { SecretFile } from '../../ports.ts'
 import { freeSet } from './former-sets.ts'
-import { inTurns } from './in-turns.ts'
-import { makeEmptySet, writeComingFile } from './staged-entries.ts'
+import { inTurns, writeInTurns } from './in-turns.ts'
 import {
   COMING_FILE,
   COMING_LINK,
   CURRENT_SET,
+  makeEmptySet,
   namesOf,
   removeIfPresent,
   type SetWork,
   whileWritable,
+  writeComingFile,
 } from './task-sets.ts'
 
 /** Returns the name of a free set, or of a new one. */
@@ -38,10 +34,9 @@ async function fillSet(
   files: readonly SecretFile[],
 ): Promise<void> {
   await whileWritable(`${directory}/${setName}`, sets.owner, async (setPath) => {
-    await inTurns(files, mayGoOn, (file) => {
+    await writeInTurns(files, mayGoOn, (file) => {
       writeComingFile(directory, setPath, file)
       renameSync(`${setPath}/${COMING_FILE}`, `${setPath}/${file.name}`)
-      return file.value.sizeBytes
     })
     // A reused set may still have links for files that the task no longer gets.
     const names = namesOf(files)
@@ -61,7 +56,6 @@ async function switchToNewSet(work: SetWork, files: readonly SecretFile[]): Prom
       // This link is dangling until the new set becomes the current set.
       symlinkSync(`${CURRENT_SET}/${name}`, `${directory}/${name}`)
       newLinks.push(name)
-      return 0
     })
     symlinkSync(nextSet, `${directory}/${COMING_LINK}`)
     newLinks.push(COMING_LINK)

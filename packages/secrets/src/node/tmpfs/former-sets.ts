@@ -1,6 +1,6 @@
-// A set is a directory with one version of all files of a task. An update swaps the link to the current set.
-// This file takes the old values out of a former set. A program may still have that set open, for example as
-// its working directory. So the set stays, and each of its names leads to the current value.
+// The second half of an exchange: it tells the file watchers, and then takes the old values out of the former set. A
+// program may still have that set open, for example as its working directory. So the set stays, and each of its names
+// leads to the current value. `task-sets.ts` explains the sets.
 //
 // `freeSet` turns the names into links, and overwrites the old values. The set is then free for reuse. A program that
 // still has an old file open would read zeros, so a caller has two other choices:
@@ -9,16 +9,60 @@
 // - It gives `unlinkOnly` to `freeSet`. Nothing is overwritten, and an open file keeps its value until it is closed.
 //
 // The links are symbolic. Replacing a hard link would give a watcher of the current file an event just before the next
-// swap, and chokidar 3 could then drop the real event as a repetition. `COMING_LINK` is the temporary name of a new
-// link.
+// swap, and chokidar 3 could then drop the real event as a repetition.
 
 import { linkSync, readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
+import type { SecretFile } from '../../ports.ts'
+import { announceSet } from './announce-set.ts'
 import { inTurns } from './in-turns.ts'
-import { COMING_LINK, CURRENT_SET, isReservedName, removeIfPresent, type SetWork, whileWritable } from './task-sets.ts'
+import {
+  COMING_LINK,
+  CURRENT_SET,
+  isReservedName,
+  removeIfPresent,
+  type SetWork,
+  type TaskSets,
+  whileWritable,
+} from './task-sets.ts'
 import { overwrite } from './wipe-directory.ts'
 
-/** What a step reports to `inTurns` if it writes no new value. */
-const NO_BYTES = 0
+interface RetireOptions {
+  /** Only redirects the paths to the new values. A later call wipes the old values. */
+  readonly keepOpenFiles: boolean
+  /** Does not overwrite the old values, so that a program can finish reading them. */
+  readonly unlinkOnly: boolean
+}
+
+/** Retires a former set. It can be repeated after a failure, and does nothing once the old values are gone. */
+type RetireSet = (work: SetWork, options: RetireOptions) => Promise<void>
+
+/** Call this directly after the exchange that has replaced `formerSet` by `newFiles`. */
+export function prepareRetirement(sets: TaskSets, formerSet: string, newFiles: readonly SecretFile[]): RetireSet {
+  const namesAfterExchange = sets.names
+  let isAnnounced = false
+  let isWiped = false
+  return async (work, { keepOpenFiles, unlinkOnly }) => {
+    if (isWiped) return
+    if (!isAnnounced) {
+      // Each exchange stores a new object in `names`, so this shows whether a later exchange has happened.
+      const areNewFilesCurrent = sets.names === namesAfterExchange
+      // Some watchers notice only a file that is written again. The first copy of such a file is unlinked, and never
+      // overwritten. So the new files are written again only with `unlinkOnly`, by which the caller accepts that.
+      const rewritableFiles = unlinkOnly && areNewFilesCurrent ? newFiles : null
+      // A failure of these events must not keep an old value.
+      await announceSet(work, formerSet, rewritableFiles).catch(() => undefined)
+      isAnnounced = true
+      // This throws if the operation must stop. The `catch` above may have swallowed the same error.
+      work.mayGoOn()
+    }
+    if (keepOpenFiles) {
+      await redirectSet(work, formerSet)
+      return
+    }
+    await freeSet(work, formerSet, { unlinkOnly })
+    isWiped = true
+  }
+}
 
 const listFiles = (setPath: string): readonly string[] =>
   readdirSync(setPath, { withFileTypes: true })
@@ -42,7 +86,6 @@ async function followNames({ directory, sets, mayGoOn }: SetWork, formerSets: re
       const missingNames = [...sets.names].filter((name) => !presentNames.has(name))
       await inTurns(missingNames, mayGoOn, (name) => {
         symlinkSync(`../${CURRENT_SET}/${name}`, `${setPath}/${name}`)
-        return NO_BYTES
       })
     })
 }
@@ -51,7 +94,7 @@ async function followNames({ directory, sets, mayGoOn }: SetWork, formerSets: re
  * Makes the files of a former set, and of all earlier sets, link to the current files. The old values remain under
  * reserved names, until {@link freeSet} wipes them.
  */
-export async function redirectSet(work: SetWork, formerSet: string): Promise<void> {
+async function redirectSet(work: SetWork, formerSet: string): Promise<void> {
   const { directory, sets, mayGoOn } = work
   await whileWritable(`${directory}/${formerSet}`, sets.owner, async (setPath) => {
     const names = listFiles(setPath).filter((name) => !isReservedName(name))
@@ -59,7 +102,6 @@ export async function redirectSet(work: SetWork, formerSet: string): Promise<voi
       // This second name keeps the old value reachable, so that `freeSet` can overwrite it later.
       linkSync(`${setPath}/${name}`, `${setPath}/..${index}`)
       linkToCurrent(setPath, name)
-      return NO_BYTES
     })
   })
   sets.redirected.add(formerSet)
@@ -98,7 +140,6 @@ export async function freeSet(
     await inTurns([...visibleNames, ...reservedNames], mayGoOn, (name) => {
       if (unlinkOnly) unlinkValue(setPath, name)
       else overwrite(`${setPath}/${name}`, { removeName: () => unlinkValue(setPath, name) })
-      return NO_BYTES
     })
   })
   sets.redirected.delete(formerSet)

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { equalBytes } from '@leastwise/base'
 import { inSlices } from '@leastwise/base/node'
 import type { SecretFile } from '../../ports.ts'
+import { OPEN_FOR_READING } from './anchor.ts'
 
 /** Whether the path is a directory that this process's user owns. Another user can create a removed path again. */
 export function isOwnDirectory(path: string): boolean {
@@ -21,7 +22,7 @@ export function isOwnDirectory(path: string): boolean {
  * because a worker checks all its files every ten seconds, and on a tmpfs the thread pool would cost much more.
  */
 export function isInPlace(directory: string, { name, value, mode }: SecretFile): boolean {
-  const descriptor = openSync(join(directory, name), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+  const descriptor = openSync(join(directory, name), OPEN_FOR_READING)
   const fileBytes = new Uint8Array(value.sizeBytes)
   try {
     const stats = fstatSync(descriptor)

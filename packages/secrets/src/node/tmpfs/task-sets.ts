@@ -9,14 +9,15 @@
 //
 // A task may own this directory, and replace any path in it. So the worker changes a set only through an open descriptor.
 
-import { closeSync, fchmodSync, symlinkSync, unlinkSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import { closeSync, fchmodSync, mkdirSync, renameSync, rmdirSync, symlinkSync, unlinkSync } from 'node:fs'
 import { SecretsError } from '../../errors.ts'
 import type { FileOwner, SecretFile } from '../../ports.ts'
 import { MAX_TARGET_BYTES } from '../../reference.ts'
 import { systemCode } from '../system-error.ts'
-import { anchorOf, openInside } from './anchor.ts'
+import { openInside, whileOpen } from './anchor.ts'
 import { inTurns } from './in-turns.ts'
-import { giveTo, makeDirectory, writeFiles } from './write-secret-file.ts'
+import { giveTo, makeDirectory, writeFiles, writeSecretFile } from './write-secret-file.ts'
 
 /** The name of the link to the current set. A reader that opens it once keeps that set. */
 export const CURRENT_SET = '..data'
@@ -26,7 +27,7 @@ export const COMING_FILE = '..file'
 export const COMING_LINK = '..link'
 const FIRST_SET = '..1'
 /** The mode bits with which the owner of a directory can add and remove its entries. */
-export const OWNER_CHANGES = 0o300
+const OWNER_CHANGES = 0o300
 
 export const isReservedName = (name: string): boolean => /^\.\.(?:data|file|link|\d+)$/.test(name)
 
@@ -85,22 +86,6 @@ export function checkSetNames(files: readonly Pick<SecretFile, 'name'>[]): void 
     )
 }
 
-/**
- * Keeps a directory open while `use` runs. `use` gets a path through the open descriptor, so it works on the same
- * directory even if that is renamed.
- */
-export async function whileOpen(
-  path: string,
-  use: (anchor: string, descriptor: number) => Promise<void>,
-): Promise<void> {
-  const descriptor = openInside(path)
-  try {
-    await use(anchorOf(descriptor, path), descriptor)
-  } finally {
-    closeSync(descriptor)
-  }
-}
-
 /** Like {@link whileOpen}, and makes the read-only directory writable meanwhile. On success, `owner` owns it. */
 export async function whileWritable(
   path: string,
@@ -128,12 +113,64 @@ export async function makeSets(
   await makeDirectory(`${directory}/${FIRST_SET}`, owner, async (set) => {
     await writeFiles(set, files, mayGoOn)
   })
-  // `inTurns` works in batches, and lets the event loop run between them. Each step returns the bytes that it has
-  // written, and a link counts as 0.
-  await inTurns(files, mayGoOn, ({ name }) => {
-    symlinkSync(`${CURRENT_SET}/${name}`, `${directory}/${name}`)
-    return 0
-  })
+  await inTurns(files, mayGoOn, ({ name }) => symlinkSync(`${CURRENT_SET}/${name}`, `${directory}/${name}`))
   symlinkSync(FIRST_SET, `${directory}/${CURRENT_SET}`)
   return { owner, names: namesOf(files), current: FIRST_SET, free: [], redirected: new Set(), count: 1 }
+}
+
+// The functions below add files and sets to the directory of a running task. A new entry belongs to the worker for a
+// moment, and a watcher with another user would fail on it with `EACCES`. So such an entry gets its owner beside the
+// task's directory, while it is still empty, and is then moved in.
+
+/** Without a user or a group, an entry stays the worker's own, and can be created in its place. */
+const namesOwner = ({ uid, gid }: FileOwner): boolean => uid !== null || gid !== null
+
+/**
+ * Returns a random name for an entry in the root, the parent of all tasks' directories. Other tasks cannot list the
+ * root, but could open a name that they know. No task id starts with a dot.
+ */
+const drawStagingName = (): string => `.staging-${randomUUID()}`
+
+/** Writes {@link COMING_FILE} into `directory`, which is the task's directory or one of its sets. */
+export function writeComingFile(taskPath: string, directory: string, file: SecretFile): void {
+  if (!namesOwner(file)) {
+    writeSecretFile(directory, file, COMING_FILE)
+    return
+  }
+  const rootPath = `${taskPath}/..`
+  const stagingName = drawStagingName()
+  try {
+    writeSecretFile(rootPath, file, stagingName, `${directory}/${COMING_FILE}`)
+  } catch (error) {
+    removeIfPresent(`${rootPath}/${stagingName}`)
+    throw error
+  }
+}
+
+function handOver(directory: string, owner: FileOwner): void {
+  const descriptor = openInside(directory)
+  try {
+    giveTo(descriptor, owner)
+    // Only a writable directory can be moved to another parent.
+    fchmodSync(descriptor, owner.mode | OWNER_CHANGES)
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+export function makeEmptySet(taskPath: string, setName: string, owner: FileOwner): void {
+  const setPath = `${taskPath}/${setName}`
+  if (!namesOwner(owner)) {
+    mkdirSync(setPath, 0o700)
+    return
+  }
+  const stagingPath = `${taskPath}/../${drawStagingName()}`
+  mkdirSync(stagingPath, 0o700)
+  try {
+    handOver(stagingPath, owner)
+    renameSync(stagingPath, setPath)
+  } catch (error) {
+    rmdirSync(stagingPath)
+    throw error
+  }
 }

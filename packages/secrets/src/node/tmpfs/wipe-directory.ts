@@ -1,7 +1,6 @@
 // Overwrites secret files with zeros, and removes them. A malicious task may own these files, and may have replaced
 // them. So the wipe follows no symbolic link, stays on one file system, and goes on after an error.
-//
-// An anchor is a path through the open descriptor of a directory. It leads there even if the directory is replaced.
+// `anchor.ts` explains the paths that it uses.
 
 import {
   chmodSync,
@@ -20,7 +19,7 @@ import {
 } from 'node:fs'
 import { MAX_SECRET_BYTES } from '../../limits.ts'
 import { systemCode } from '../system-error.ts'
-import { anchorOf, checkDevice, deviceAbove } from './anchor.ts'
+import { anchorOf, checkDevice, deviceAbove, OPEN_DIRECTORY } from './anchor.ts'
 
 const ZEROS = new Uint8Array(65_536)
 /** The unit of the field `blocks` of stat(2). */
@@ -28,8 +27,6 @@ const BLOCK_BYTES = 512
 
 // If the file was replaced by a link or a pipe, `open` must neither follow the link nor block.
 const OPEN_FOR_WIPING = constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
-
-const OPEN_DIRECTORY = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW
 
 /**
  * Opens a path even if its mode denies access to its owner, by changing the mode first. Examples are a file of mode

@@ -16,8 +16,8 @@ import {
 import { SecretsError } from '../../errors.ts'
 import type { FileOwner, SecretFile } from '../../ports.ts'
 import { systemCode } from '../system-error.ts'
-import { anchorOf, openInside } from './anchor.ts'
-import { inTurns } from './in-turns.ts'
+import { whileOpen } from './anchor.ts'
+import { writeInTurns } from './in-turns.ts'
 
 /** The id that tells chown(2) to leave the owner or group unchanged. */
 const UNCHANGED = -1
@@ -49,14 +49,11 @@ export async function makeDirectory(
   fill: (anchor: string) => Promise<void>,
 ): Promise<void> {
   mkdirSync(path, 0o700)
-  const descriptor = openInside(path)
-  try {
-    await fill(anchorOf(descriptor, path))
+  await whileOpen(path, async (anchor, descriptor) => {
+    await fill(anchor)
     giveTo(descriptor, owner)
     fchmodSync(descriptor, owner.mode)
-  } finally {
-    closeSync(descriptor)
-  }
+  })
 }
 
 /** Renames a read-only directory. macOS can refuse that, so there it is writable for a moment. */
@@ -101,14 +98,7 @@ export function writeSecretFile(
   }
 }
 
-/**
- * Creates secret files in a directory, and yields to the event loop between batches.
- *
- * @param mayGoOn - Is called after each pause, and throws to stop the work.
- */
+/** Creates secret files in a directory. `mayGoOn` is that of `inTurns`. */
 export async function writeFiles(directory: string, files: readonly SecretFile[], mayGoOn: () => void): Promise<void> {
-  await inTurns(files, mayGoOn, (file) => {
-    writeSecretFile(directory, file)
-    return file.value.sizeBytes
-  })
+  await writeInTurns(files, mayGoOn, (file) => writeSecretFile(directory, file))
 }
