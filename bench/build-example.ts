@@ -11,7 +11,7 @@ export function buildExample(example: string): string {
   mkdirSync(folder, { recursive: true })
   for (const name of readdirSync(sources)) {
     const text = readFileSync(join(sources, name), 'utf8')
-    writeFileSync(join(folder, name), text.replaceAll("'leastwise/", "'@leastwise/"))
+    writeFileSync(join(folder, name), text)
   }
   execFileSync(process.execPath, [join(ROOT, 'node_modules/typescript-native/bin/tsc'), '-p', folder, '--noCheck'])
   return folder

@@ -1,8 +1,8 @@
 // A worker in a process of its own. It tells its parent of each start. A service runs until its release.
 
 import { once } from 'node:events'
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
-import { receiveSecrets } from '@leastwise/secrets/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
+import { receiveSecrets } from 'leastwise/secrets/node'
 
 const [url = '', token = ''] = process.argv.slice(2)
 const stop = new AbortController()

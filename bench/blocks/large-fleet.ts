@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { connect, createSecureContext, type TLSSocket } from 'node:tls'
-import { createCsr } from '@leastwise/identity'
+import { createCsr } from 'leastwise/identity'
 import {
   createManualClock,
   createNodeKey,
@@ -13,8 +13,8 @@ import {
   type OpenCa,
   openCa,
   openIdentity,
-} from '@leastwise/identity/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { type Row, valueRow } from '../row.ts'
 import { inBatches, stallOf } from './stalls.ts'
 

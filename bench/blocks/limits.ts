@@ -1,11 +1,11 @@
 // Reaches each count that the manual promises for the blocks, on a store that refuses a record above 16 MB.
 
 import assert from 'node:assert/strict'
-import { createCsr } from '@leastwise/identity'
-import { createNodeKey, memoryStore, openCa, openIdentity, type Store } from '@leastwise/identity/node'
-import { openJournal } from '@leastwise/raftlog/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { createCsr } from 'leastwise/identity'
+import { createNodeKey, memoryStore, openCa, openIdentity, type Store } from 'leastwise/identity/node'
+import { openJournal } from 'leastwise/raftlog/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { cpuMs } from '../process-use.ts'
 import type { Area, Row } from '../row.ts'
 

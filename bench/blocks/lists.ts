@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { createCsr } from '@leastwise/identity'
-import { createManualClock, createNodeKey, memoryStore, openCa } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { createCsr } from 'leastwise/identity'
+import { createManualClock, createNodeKey, memoryStore, openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import type { Area, Row } from '../row.ts'
 
 const [WORKERS, EVICTIONS, WAIT_MS] = [1000, 10_000, 10_000]

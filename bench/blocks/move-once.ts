@@ -1,7 +1,7 @@
 // Moves the directory of its argument into a store and on into a new directory, and prints the cost of each move. A
 // process of its own keeps the creation of the state out of the peak memory.
 import { readFileSync } from 'node:fs'
-import { type MoveBlocksOptions, memoryStore, moveBlocks } from '@leastwise/identity/node/stores/internal'
+import { type MoveBlocksOptions, memoryStore, moveBlocks } from 'leastwise/stores'
 
 export interface MoveCost {
   readonly cpuSeconds: number

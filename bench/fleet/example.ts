@@ -4,7 +4,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { freePort } from '../free-port.ts'
 import { kill, whenReady } from '../mtls/side.ts'
 

@@ -9,8 +9,8 @@ import { createRequire } from 'node:module'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { OpenIdentity } from '@leastwise/identity/node'
-import type * as Secrets from '@leastwise/secrets/node'
+import type { OpenIdentity } from 'leastwise/identity/node'
+import type * as Secrets from 'leastwise/secrets/node'
 import { callEach } from '../blocks/compare.ts'
 
 export interface Plan {

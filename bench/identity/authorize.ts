@@ -2,7 +2,8 @@ import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer, type TLSSocket } from 'node:tls'
-import { inCluster, parseNodeSubject } from '@leastwise/identity/internal'
+import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { inCluster } from '@leastwise/identity/verifying/authorizer.ts'
 import {
   clientContextOptions,
   createNodeKey,
@@ -14,7 +15,7 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   allOf,
   allowRoles,
@@ -24,7 +25,7 @@ import {
   openAuthority,
   type PeerIdentity,
   parseCertificate,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { type Contestant, race, type Standing, summarize } from '../harness.ts'
 import { type Area, ratioRow, type ValueRow } from '../row.ts'
 import { createRoot, NATIVE, NOW, REQUESTS, turns, WORKER } from './fixture.ts'

@@ -1,6 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads'
-import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { issueCertificate, openAuthority, parseCertificate, parseCsr } from '@leastwise/identity/parts'
+import { openSigner, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
+import { issueCertificate, openAuthority, parseCertificate, parseCsr } from 'leastwise/identity/parts'
 import { NOW, turns, WORKER } from './fixture.ts'
 
 /** What a thread is given once; it issues as many certificates as a message says, and says when it is done. */

@@ -8,8 +8,8 @@ import {
   openSigner,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node/parts'
-import { createCsr, openAuthority, parseCertificate } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node/parts'
+import { createCsr, openAuthority, parseCertificate } from 'leastwise/identity/parts'
 import { type Contestant, race, type Standing } from '../harness.ts'
 import { type Area, ratioRow } from '../row.ts'
 import type { ThreadParts } from './batch-thread.ts'

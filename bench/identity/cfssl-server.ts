@@ -1,13 +1,13 @@
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { createIssuePool, openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node/parts'
+import { createIssuePool, openSigner, systemRandom, systemVerifier } from 'leastwise/identity/node/parts'
 import {
   DEFAULT_LIFETIME_MS,
   openAuthority,
   parseCertificate,
   parseClusterId,
   parseNodeId,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 
 /** What cfssl's endpoint for signing takes, as far as a node's certificate needs it. */
 export interface SignRequest {

@@ -1,5 +1,5 @@
-import { emptyEvictionSet, evictionHitting, withEvictions } from '@leastwise/identity/internal'
-import { type Eviction, type EvictionSet, type PeerIdentity, parseNodeId } from '@leastwise/identity/parts'
+import { emptyEvictionSet, evictionHitting, withEvictions } from '@leastwise/membership/eviction/eviction-set.ts'
+import { type Eviction, type EvictionSet, type PeerIdentity, parseNodeId } from 'leastwise/identity/parts'
 import { race, type Standing, summarize } from '../harness.ts'
 import type { Area, ValueRow } from '../row.ts'
 import { HOUR_MS, NOW, turns } from './fixture.ts'

@@ -1,7 +1,7 @@
 import 'reflect-metadata'
 import { randomBytes, webcrypto } from 'node:crypto'
-import { DEFAULT_LIFETIME_MS, type Grant, parseClusterId, parseNodeId } from '@leastwise/identity'
 import * as x509 from '@peculiar/x509'
+import { DEFAULT_LIFETIME_MS, type Grant, parseClusterId, parseNodeId } from 'leastwise/identity'
 
 /** The platform's own Web Crypto, with which the library is fastest. */
 export const NATIVE: Crypto = webcrypto as unknown as Crypto

@@ -38,7 +38,7 @@ const script = (setUp: string, schedule: string): string => `
 `
 
 const OURS: string = script(
-  "const { createSchedule } = await import('@leastwise/identity/parts'); const make = () => createSchedule()",
+  "const { createSchedule } = await import('leastwise/identity/parts'); const make = () => createSchedule()",
   'target.add(id, now + delays[id])',
 )
 const TIMERS: string = script('const make = () => null', 'setTimeout(renew, delays[id], id)')

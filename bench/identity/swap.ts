@@ -10,7 +10,7 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   createCsr,
   type Grant,
@@ -18,7 +18,7 @@ import {
   openAuthority,
   parseCertificate,
   parseNodeId,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { type Contestant, race, type Standing } from '../harness.ts'
 import { type Area, ratioRow } from '../row.ts'
 import { createRoot, NATIVE, NODE, NOW, WORKER } from './fixture.ts'

@@ -2,8 +2,8 @@
 
 import { once } from 'node:events'
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
-import { createCsr } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
+import { createCsr } from 'leastwise/identity'
+import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
 
 /** As for a real worker. */
 const REQUEST_TIMEOUT_MS = 30_000

@@ -1,6 +1,7 @@
 import 'reflect-metadata'
 import { ok } from 'node:assert/strict'
 import { generateKeyPairSync, KeyObject, randomBytes, sign, verify, X509Certificate } from 'node:crypto'
+import * as x509 from '@peculiar/x509'
 import {
   type Authority,
   type Certificate,
@@ -12,9 +13,8 @@ import {
   parseCsr,
   selfSignedRoot,
   verifyPeer,
-} from '@leastwise/identity'
-import { createNodeKey, systemPorts } from '@leastwise/identity/node'
-import * as x509 from '@peculiar/x509'
+} from 'leastwise/identity'
+import { createNodeKey, systemPorts } from 'leastwise/identity/node'
 import type { Effort } from '../harness.ts'
 import {
   CLUSTER,

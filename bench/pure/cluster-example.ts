@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import type { SecretCatalogueState } from '@leastwise/secrets'
-import type { TokenRegistry } from '@leastwise/tokens'
+import type { SecretCatalogueState } from 'leastwise/secrets'
+import type { TokenRegistry } from 'leastwise/tokens'
 
 export interface State {
   readonly root: string

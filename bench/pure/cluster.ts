@@ -2,17 +2,17 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { createCsr, selfSignedRoot } from '@leastwise/identity'
+import { createCsr, selfSignedRoot } from 'leastwise/identity'
 import {
   anonymousContextOptions,
   clientContextOptions,
   createNodeKey,
   exportPrivateKey,
   systemPorts,
-} from '@leastwise/identity/node'
-import { type SecretCatalogueInput, secretCatalogue } from '@leastwise/secrets'
-import { createId, mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { type SecretCatalogueInput, secretCatalogue } from 'leastwise/secrets'
+import { createId, mintJoinToken, redeemJoinToken, tokenRegistry } from 'leastwise/tokens'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { buildExample } from '../build-example.ts'
 import { QUICK } from '../harness.ts'
 import { kill, runDirectory, whenReady } from '../mtls/side.ts'

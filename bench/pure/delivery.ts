@@ -11,8 +11,8 @@ import {
   planDelivery,
   secretCatalogue,
   withdraw,
-} from '@leastwise/secrets'
-import { chooseTmpfs } from '@leastwise/secrets/node'
+} from 'leastwise/secrets'
+import { chooseTmpfs } from 'leastwise/secrets/node'
 import type { Area } from '../row.ts'
 import { compare, FLOOR, type Side } from './compare.ts'
 

@@ -1,8 +1,8 @@
 import { ok } from 'node:assert/strict'
 import { createCipheriv, createDecipheriv, generateKeySync, randomBytes } from 'node:crypto'
-import { type KeyStore, openEnvelope } from '@leastwise/raftlog'
-import { generateUnlockKey, nodeCipherSuite, systemRandom } from '@leastwise/raftlog/node'
 import { FlattenedEncrypt, type FlattenedJWE, flattenedDecrypt, generateSecret } from 'jose'
+import { type KeyStore, openEnvelope } from 'leastwise/raftlog'
+import { generateUnlockKey, nodeCipherSuite, systemRandom } from 'leastwise/raftlog/node'
 import type { Area } from '../row.ts'
 import { compare, FLOOR, type Side } from './compare.ts'
 

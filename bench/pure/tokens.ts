@@ -1,9 +1,9 @@
 import { ok } from 'node:assert/strict'
 import { hash, randomBytes, randomUUID } from 'node:crypto'
-import { createCsr, selfSignedRoot } from '@leastwise/identity'
-import { createNodeKey, systemPorts } from '@leastwise/identity/node'
-import { mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens'
 import { generateSecret, jwtVerify, SignJWT } from 'jose'
+import { createCsr, selfSignedRoot } from 'leastwise/identity'
+import { createNodeKey, systemPorts } from 'leastwise/identity/node'
+import { mintJoinToken, redeemJoinToken, tokenRegistry } from 'leastwise/tokens'
 import type { Area } from '../row.ts'
 import { compare, FLOOR } from './compare.ts'
 

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { Agent, type RequestOptions, request } from 'node:http'
 import { join, relative } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { freePort } from '../free-port.ts'
 import { kill, VALUE, whenReady } from '../mtls/side.ts'
 

@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import { closeSync, fdatasyncSync, ftruncateSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import { createSealedLog } from '@leastwise/raftlog/internal'
-import { dataKeyCache } from '@leastwise/raftlog/node/internal'
+import { dataKeyCache } from '@leastwise/log/keys/data-key-cache.ts'
+import { createSealedLog } from '@leastwise/log/log/file-log.ts'
 import {
   createLog,
   fileKeyStore,
@@ -11,8 +11,8 @@ import {
   nodeFiles,
   systemClock,
   systemRandom,
-} from '@leastwise/raftlog/node/parts'
-import { type CipherSuite, clearWrapper, type SealedLog } from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/node/parts'
+import { type CipherSuite, clearWrapper, type SealedLog } from 'leastwise/raftlog/parts'
 import { diskDirectory } from '../disk-directory.ts'
 import { type Contestant, type Effort, race, type Standing } from '../harness.ts'
 import { type Area, type Row, ratioRow } from '../row.ts'

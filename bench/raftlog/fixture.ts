@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { clearWrapper, type SealedLog } from '@leastwise/raftlog'
-import { createLog, fileKeyStore, type LogOptions, openLog } from '@leastwise/raftlog/node'
+import { clearWrapper, type SealedLog } from 'leastwise/raftlog'
+import { createLog, fileKeyStore, type LogOptions, openLog } from 'leastwise/raftlog/node'
 
 export const RECORD_BYTES = 1024
 // What 256 clients make of a frame.

@@ -20,7 +20,7 @@ function compile(source: string): readonly string[] {
 
 it("TypeScript 7 names the real mistake in a worker's options, and does not blame url", () => {
   const errors = compile(`
-    import { openIdentity } from '@leastwise/identity/node'
+    import { openIdentity } from 'leastwise/identity/node'
     const url = 'https://a.example'
     await openIdentity({ directory: 'data', url, token: process.env.JOIN_TOKEN })
     await openIdentity({ directory: 'data', url: process.env.SERVER_URL })

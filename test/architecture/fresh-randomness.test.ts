@@ -1,8 +1,8 @@
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
-import { systemRandom as identityRandom } from '@leastwise/identity/node'
-import { systemRandom as logRandom } from '@leastwise/raftlog/node'
-import { systemRandom as tokensRandom } from '@leastwise/tokens/node'
+import { systemRandom as identityRandom } from 'leastwise/identity/node'
+import { systemRandom as logRandom } from 'leastwise/raftlog/node'
+import { systemRandom as tokensRandom } from 'leastwise/tokens/node'
 import { afterEach, describe, expect, it } from 'vitest'
 
 const { randomFillSync } = crypto

@@ -9,7 +9,7 @@ const ENTRIES = ['identity', 'raftlog', 'secrets', 'tokens'].flatMap((name) => [
 ])
 
 const WORKER = `
-  import { openIdentity } from '@leastwise/identity/node'
+  import { openIdentity } from 'leastwise/identity/node'
   await openIdentity({ directory: 'worker', url: 'https://a.example', token: '', signal: AbortSignal.timeout(1) })
 `
 

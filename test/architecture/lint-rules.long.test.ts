@@ -50,5 +50,5 @@ it.each([
   ['a writer', 'open-secrets.ts', [HIDDEN_MEMBER, LIST_WATCH, OWN_SYMBOL]],
 ])('the linter keeps the links of other files out of %s', (_, file, refused) => {
   const lines = [HIDDEN_MEMBER, LIST_WATCH, SECRETS_LINK, OWN_SYMBOL, 'memory.isEvicted(nodeId)']
-  expect(refusedLines('links', `packages/secrets/src/node/server/${file}`, lines)).toEqual(refused)
+  expect(refusedLines('links', `blocks/server/src/secrets/${file}`, lines)).toEqual(refused)
 })

@@ -1,7 +1,7 @@
 // Finds a marked secret in all that an error shows.
 import { inspect } from 'node:util'
-import * as tokens from '@leastwise/tokens/parts'
 import * as fc from 'fast-check'
+import * as tokens from 'leastwise/tokens/parts'
 import { expect, it } from 'vitest'
 
 /** What must never be found: sixteen bytes that are text as well, so that every kind of input can carry them. */

@@ -3,10 +3,10 @@ import { expect, it } from 'vitest'
 import { ROOT } from './repository.ts'
 
 const WORKER = `
-  export { openIdentity } from '@leastwise/identity/node'
-  export { receiveSecrets } from '@leastwise/secrets/node'
+  export { openIdentity } from 'leastwise/identity/node'
+  export { receiveSecrets } from 'leastwise/secrets/node'
 `
-const CHECK = "export { openWorkCheck } from '@leastwise/trust/node'"
+const CHECK = "export { openWorkCheck } from 'leastwise/trust/node'"
 
 /** The signs of the package's code, and of its library for sealed values. Minifying keeps them. */
 const SIGNS_OF_TRUST = ['TrustError', 'METADATA_UNSIGNED', 'WORK_REFUSED', 'AGE-SECRET-KEY-']

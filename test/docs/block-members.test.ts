@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { openJournal, openRaftStorage } from '@leastwise/raftlog/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { openJournal, openRaftStorage } from 'leastwise/raftlog/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 

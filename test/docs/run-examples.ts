@@ -60,7 +60,7 @@ export function describeExamples({ folder, pages, pagesInOrder, calls, withPeers
           /from 'leastwise\/(console|tokens|identity|raftlog|raftlog-etcd|secrets|swarm|trust)\b/g,
           "from '@leastwise/$1",
         )
-        .replaceAll("from 'leastwise/stores'", "from '@leastwise/identity/node/stores/internal'")
+        .replaceAll("from 'leastwise/stores'", "from 'leastwise/stores'")
         .replaceAll("from 'leastwise", "from '@leastwise/cluster")
       mkdirSync(dirname(file), { recursive: true })
       writeFileSync(file, `${inside}\nexport {}\n`)

@@ -1,4 +1,4 @@
-import { nodeCipherSuite as suite } from '../../packages/raftlog/src/node/keys/cipher-suite.ts'
+import { nodeCipherSuite as suite } from '../../packages/raftlog/src/node/cipher-suite.ts'
 
 /** Where the checksum of a header or a frame is, by the mark at its beginning. */
 const CHECKSUMS: Readonly<Record<string, (part: Buffer) => number>> = {

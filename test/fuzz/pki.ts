@@ -1,9 +1,9 @@
 // Keys and certificates that are the same in each run.
 import { createPrivateKey, hash, type KeyObject } from 'node:crypto'
 import { type Certificate, parseCertificate } from '../../packages/identity/src/certificate/certificate.ts'
-import { openSigner } from '../../packages/identity/src/node/keys/signer.ts'
+import { openSigner } from '../../packages/identity/src/node/signer.ts'
 import type { Signer } from '../../packages/identity/src/ports.ts'
-import { CA, CN, type ForgedExtension, forge, forgeName, LEAF, O, OU } from '../identity/support/forge.ts'
+import { CA, CN, type ForgedExtension, forge, forgeName, LEAF, O, OU } from '../packages/identity/support/forge.ts'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'
 
 export const NOW = Date.UTC(2026, 11, 1)

@@ -1,7 +1,7 @@
 // Runs a random workload on servers that share one database, injects faults, and judges the results.
 import { writeFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import type { Database, Faults } from './databases.ts'
 import { createDice, type Dice } from './dice.ts'
 import { type FaultyProxy, openFaultyProxy } from './faulty-proxy.ts'

@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { setTimeout as pause } from 'node:timers/promises'
-import { createCsr } from '@leastwise/identity'
+import { createCsr } from 'leastwise/identity'
 import {
   createNodeKey,
   mongoStore,
@@ -11,10 +11,10 @@ import {
   postgresStore,
   redisStore,
   sqliteStore,
-} from '@leastwise/identity/node'
-import { openJournal } from '@leastwise/raftlog/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { openJournal } from 'leastwise/raftlog/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 
 const { url, drivers = import.meta.url, hasPlantedBug } = JSON.parse(process.argv[2])
 const [, scheme, path] = /^(\w+):(.*)$/.exec(url)

@@ -1,10 +1,10 @@
 // Cancels, closes or disconnects at the `await`s of a gRPC call. The call must end, and no connection may stay open.
 import type { Socket } from 'node:net'
 import * as grpc from '@grpc/grpc-js'
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
-import { addressOf, askGrpc, clientOn, serviceOf } from '../identity/blocks/grpc-support.ts'
-import { closedAtEnd, memoryCa } from '../identity/blocks/support.ts'
+import { addressOf, askGrpc, clientOn, serviceOf } from '../blocks/machine/grpc-support.ts'
+import { closedAtEnd, memoryCa } from '../blocks/machine/support.ts'
 import { atAwait } from './support/at-await.ts'
 import { SEED } from './support/entry.ts'
 

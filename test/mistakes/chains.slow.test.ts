@@ -1,5 +1,5 @@
-import * as identity from '@leastwise/identity/parts'
-import { issueOperatorCertificate } from '../../packages/identity/src/operator/issue-operator.ts'
+import * as identity from 'leastwise/identity/parts'
+import { issueOperatorCertificate } from '../../blocks/membership/src/operator/issue-operator.ts'
 import {
   CHECKS,
   ca,

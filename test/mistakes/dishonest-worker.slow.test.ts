@@ -4,10 +4,10 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { type RequestOptions, request } from 'node:https'
 import { text } from 'node:stream/consumers'
-import { createCsr } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
+import { createCsr } from 'leastwise/identity'
+import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
-import type { RouteName } from '../../packages/identity/src/node/blocks/protocol/messages.ts'
+import type { RouteName } from '../../blocks/machine/src/protocol/messages.ts'
 import { openHonestServer, WRONG_VALUES } from './support/dishonest.ts'
 
 /** The fields of each route, and those that it must ignore. */

@@ -1,15 +1,15 @@
-import * as identity from '@leastwise/identity/parts'
+import * as identity from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
-import { createCrl } from '../../packages/identity/src/crl/crl.ts'
+import { createCrl } from '../../blocks/membership/src/eviction/crl.ts'
 import {
   isNodeEvicted,
   isSerialEvicted,
   withEvictions,
   withoutEnded,
-} from '../../packages/identity/src/eviction/eviction-set.ts'
-import { withEvictionList } from '../../packages/identity/src/eviction/eviction-view.ts'
-import { mayRenew, member } from '../../packages/identity/src/membership/member-authorizer.ts'
-import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
+} from '../../blocks/membership/src/eviction/eviction-set.ts'
+import { withEvictionList } from '../../blocks/membership/src/eviction/eviction-view.ts'
+import { mayRenew, member } from '../../blocks/membership/src/membership/member-authorizer.ts'
+import { verifyEvictionList } from '../blocks/membership/support/verify-eviction-list.ts'
 import {
   ca,
   clusterId,

@@ -1,10 +1,10 @@
 import { createServer } from 'node:https'
-import { httpsPost } from '@leastwise/identity/node/parts'
-import * as identity from '@leastwise/identity/parts'
+import { httpsPost } from 'leastwise/identity/node/parts'
+import * as identity from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
-import { verifyIssued } from '../../packages/identity/src/external/verify-issued.ts'
-import { secureContextOptions } from '../../packages/identity/src/node/tls/tls-options.ts'
-import { goodAnswer, URL_1 } from '../identity/support/external-support.ts'
+import { verifyIssued } from '../../blocks/external/src/ca/verify-issued.ts'
+import { secureContextOptions } from '../../blocks/mtls/src/tls/tls-options.ts'
+import { goodAnswer, URL_1 } from '../blocks/external/support/external-support.ts'
 import {
   ca,
   DAY_MS,

@@ -1,8 +1,8 @@
 // A host's callback that fails prevents no eviction and no wipe.
 import { PassThrough } from 'node:stream'
-import { createConnectionRegistry } from '@leastwise/identity/node/parts'
-import { holdEvictions, signEvictionList } from '@leastwise/identity/parts'
-import { completeSet, createHold, Secret } from '@leastwise/secrets/parts'
+import { createConnectionRegistry } from 'leastwise/identity/node/parts'
+import { holdEvictions, signEvictionList } from 'leastwise/identity/parts'
+import { completeSet, createHold, Secret } from 'leastwise/secrets/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { clusterId, evictionOf, HOUR_MS, manager, now, ports, trust, worker } from './support/cluster.ts'
 

@@ -1,6 +1,6 @@
-import { memoryStore } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { memoryStore } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it, vi } from 'vitest'
 import { openTenant } from './support/tenant.ts'
 

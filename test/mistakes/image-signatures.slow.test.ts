@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
-import { admit, type Rule } from '@leastwise/trust'
-import { imageSignatures } from '@leastwise/trust/node/images'
+import { admit, type Rule } from 'leastwise/trust'
+import { imageSignatures } from 'leastwise/trust/node/images'
 import { expect, it } from 'vitest'
+import { repositoryWithRules } from '../blocks/trust/forge.ts'
+import { createSealingZone } from '../blocks/trust/sealing-support.ts'
 import { startRegistry } from '../support/image-registry.ts'
-import { repositoryWithRules } from '../trust/forge.ts'
-import { createSealingZone } from '../trust/sealing-support.ts'
 import { callWith, decision } from './support/decision.ts'
 
 const cosign = JSON.parse(readFileSync(new URL('../vectors/trust/cosign.json', import.meta.url), 'utf8')) as {

@@ -1,12 +1,7 @@
 import { chmodSync, mkdtempSync, rmSync, statfsSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import {
-  allocateTaskUser,
-  type IsolationCapabilities,
-  placeSecrets,
-  planIsolation,
-} from '@leastwise/secrets/node/parts'
+import { allocateTaskUser, type IsolationCapabilities, placeSecrets, planIsolation } from 'leastwise/secrets/node/parts'
 import { onTestFinished } from 'vitest'
 import { openTmpfsMount } from '../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
 import { machineHas, requires } from '../support/probes.ts'

@@ -1,10 +1,7 @@
-import * as identity from '@leastwise/identity/parts'
-import { createRecoveryChallenges } from '../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
-import {
-  signRecovery,
-  verifyRecovery,
-} from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
-import { issueOperatorCertificate } from '../../packages/identity/src/operator/issue-operator.ts'
+import * as identity from 'leastwise/identity/parts'
+import { issueOperatorCertificate } from '../../blocks/membership/src/operator/issue-operator.ts'
+import { createRecoveryChallenges } from '../../blocks/membership/src/recovery/recovery-challenge.ts'
+import { signRecovery, verifyRecovery } from '../../blocks/membership/src/recovery/recovery-statement.ts'
 import {
   ca,
   clusterId,

@@ -1,7 +1,7 @@
 // No id or name, however close to another, gives a task the secret of another task.
-import * as secrets from '@leastwise/secrets/parts'
+import * as secrets from 'leastwise/secrets/parts'
 import { expect, it } from 'vitest'
-import { incrementalSet } from '../secrets/assignments/incremental-set.ts'
+import { incrementalSet } from '../packages/secrets/assignments/incremental-set.ts'
 import { signal } from './support/cluster.ts'
 
 const { initial, decide, evolve } = secrets.secretCatalogue

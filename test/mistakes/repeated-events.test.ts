@@ -1,8 +1,8 @@
 // An application's queue may deliver an event twice. The second time gives back nothing that has ended since.
-import * as identity from '@leastwise/identity/parts'
-import { listTokens, mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens/parts'
+import * as identity from 'leastwise/identity/parts'
+import { listTokens, mintJoinToken, redeemJoinToken, tokenRegistry } from 'leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
-import { nodeOf } from '../../packages/identity/src/membership/membership-state.ts'
+import { nodeOf } from '../../blocks/membership/src/membership/membership-state.ts'
 import { clusterId, HOUR_MS, manager, newId, now, ports, root, worker } from './support/cluster.ts'
 
 /** Applies commands, and keeps their events. */

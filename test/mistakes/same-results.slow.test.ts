@@ -1,9 +1,9 @@
 // Released programs compare these results, or use them as keys. So each stays one object until the host changes it.
 import { once } from 'node:events'
 import { connect, createServer, type TLSSocket } from 'node:tls'
-import * as node from '@leastwise/identity/node/parts'
-import { openRaftStorage } from '@leastwise/raftlog/node'
-import { memoryLog } from '@leastwise/raftlog/parts'
+import * as node from 'leastwise/identity/node/parts'
+import { openRaftStorage } from 'leastwise/raftlog/node'
+import { memoryLog } from 'leastwise/raftlog/parts'
 import { expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { hold, manager, trust, worker } from './support/cluster.ts'

@@ -1,5 +1,5 @@
-import { openReaderKey } from '@leastwise/trust/node'
-import { createSealingZone } from '../trust/sealing-support.ts'
+import { openReaderKey } from 'leastwise/trust/node'
+import { createSealingZone } from '../blocks/trust/sealing-support.ts'
 import { DAY_MS, newId } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
 

@@ -1,4 +1,4 @@
-import * as secrets from '@leastwise/secrets/parts'
+import * as secrets from 'leastwise/secrets/parts'
 import { checkPlace, checkReach } from '../../packages/secrets/src/catalogue/reach.ts'
 import { DAY_MS, HOUR_MS, now, signal } from './support/cluster.ts'
 import { decision } from './support/decision.ts'

@@ -1,10 +1,10 @@
-import * as identity from '@leastwise/identity/parts'
-import * as secrets from '@leastwise/secrets/parts'
+import * as identity from 'leastwise/identity/parts'
+import * as secrets from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
-import { isNodeEvicted } from '../../packages/identity/src/eviction/eviction-set.ts'
-import { evictionFromOperator } from '../../packages/identity/src/extras/operators/operators.ts'
-import { member } from '../../packages/identity/src/membership/member-authorizer.ts'
-import { membershipEvents } from '../../packages/identity/src/membership/membership.ts'
+import { isNodeEvicted } from '../../blocks/membership/src/eviction/eviction-set.ts'
+import { member } from '../../blocks/membership/src/membership/member-authorizer.ts'
+import { membershipEvents } from '../../blocks/membership/src/membership/membership.ts'
+import { evictionFromOperator } from '../../blocks/membership/src/operator/operators.ts'
 import { DAY_MS, evictionOf, now, viewWith, worker } from './support/cluster.ts'
 
 type Column = (value: unknown) => unknown

@@ -1,21 +1,21 @@
-import { createManualClock } from '@leastwise/base/node'
-import { createCsr, parseCertificate, parseCsr, parseTrustBundle, selfSignedRoot } from '@leastwise/identity'
+import { createCsr, parseCertificate, parseCsr, parseTrustBundle, selfSignedRoot } from 'leastwise/identity'
 import {
   clientContextOptions,
+  createManualClock,
   createNodeKey,
   exportPrivateKey,
   openIdentity,
   openSigner,
   systemPorts,
-} from '@leastwise/identity/node'
-import { openJournal } from '@leastwise/raftlog/node'
-import { mintJoinToken, parseJoinToken, parseUnlockKey, tokenRegistry, verifyTrustBundle } from '@leastwise/tokens'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { openJournal } from 'leastwise/raftlog/node'
+import { mintJoinToken, parseJoinToken, parseUnlockKey, tokenRegistry, verifyTrustBundle } from 'leastwise/tokens'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { fetchToken } from '../../packages/identity/src/node/blocks/protocol/fetch-token.ts'
-import { openSecret } from '../../packages/raftlog/src/node/extras/repair/log-secret.ts'
-import { readObject } from '../../packages/trust/src/json/read-json.ts'
-import { formatReaderKey, openReaderKey } from '../../packages/trust/src/node/sealed/reader-key.ts'
+import { openSecret } from '../../blocks/commands/src/log/log-secret.ts'
+import { fetchToken } from '../../blocks/machine/src/protocol/fetch-token.ts'
+import { readObject } from '../../blocks/trust/src/json/read-json.ts'
+import { formatReaderKey, openReaderKey } from '../../blocks/trust/src/node/sealed/reader-key.ts'
 import { UTF16_FILES } from '../support/messy-files.ts'
 import { tempDir } from '../support/temp-dir.ts'
 

@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import { createServer } from 'node:https'
 import { PassThrough } from 'node:stream'
 import { connect, type TLSSocket } from 'node:tls'
-import * as node from '@leastwise/identity/node/parts'
-import { noEvictions } from '@leastwise/identity/parts'
+import * as node from 'leastwise/identity/node/parts'
+import { noEvictions } from 'leastwise/identity/parts'
 import {
   CHECKS,
   DAY_MS,

@@ -6,7 +6,7 @@ import {
   type TokenEvent,
   type TokenRegistry,
   tokenRegistry,
-} from '@leastwise/tokens/parts'
+} from 'leastwise/tokens/parts'
 import { expect, it } from 'vitest'
 import { DAY_MS, digest, HOUR_MS, LIMITS, manager, now, otherRoot, random, root, worker } from './support/cluster.ts'
 import { decision } from './support/decision.ts'

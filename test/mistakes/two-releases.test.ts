@@ -1,9 +1,10 @@
 // The single packages can be installed in different versions. A link of release 0.16 has no `version`.
 
-import { IDENTITY_LINK, LIST_WATCH, SECRETS_LINK, TOKENS_LINK } from '@leastwise/base/node'
-import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { openSecrets, receiveSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { LIST_WATCH } from '@leastwise/server/protocol/list-watch.ts'
+import { IDENTITY_LINK, SECRETS_LINK, TOKENS_LINK } from '@leastwise/storage/block/block-links.ts'
+import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
 
 const ofOtherRelease = <Block extends object>(block: Block, link: symbol, value: object = {}): Block =>

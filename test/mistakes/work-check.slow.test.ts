@@ -1,4 +1,4 @@
-import { BILL, pinFile, REPORT, signWork } from '../trust/work-check-support.ts'
+import { BILL, pinFile, REPORT, signWork } from '../blocks/trust/work-check-support.ts'
 import { decision } from './support/decision.ts'
 
 for (const [what, change] of Object.entries({

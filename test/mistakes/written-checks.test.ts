@@ -1,13 +1,13 @@
 // A check that a program has written is enforced, or the call throws.
-import * as identity from '@leastwise/identity/parts'
-import * as tokens from '@leastwise/tokens/parts'
+import * as identity from 'leastwise/identity/parts'
+import * as tokens from 'leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
-import { encodeCfsslRequest } from '../../packages/identity/src/external/cfssl-request.ts'
-import { verifyVouched } from '../../packages/identity/src/external/vouched.ts'
-import { isRootVouchedFor } from '../../packages/identity/src/extras/phased-rotation/vouched-root.ts'
+import { encodeCfsslRequest } from '../../blocks/external/src/ca/cfssl-request.ts'
+import { verifyVouched } from '../../blocks/external/src/ca/vouched.ts'
+import { importAuthority } from '../../blocks/membership/src/rotation/import-authority.ts'
+import { isRootVouchedFor } from '../../blocks/membership/src/rotation/vouched-root.ts'
 import { verifyingSigner } from '../../packages/identity/src/issuing/signer-check.ts'
-import { importAuthority } from '../../packages/identity/src/rotation/import-authority.ts'
-import { verifyEvictionList } from '../identity/support/verify-eviction-list.ts'
+import { verifyEvictionList } from '../blocks/membership/support/verify-eviction-list.ts'
 import {
   ca,
   clusterId,

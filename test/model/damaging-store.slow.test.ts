@@ -1,13 +1,14 @@
 // The store begins to change or cut records at a random restart. Whatever follows, a whole state survives: the store
 // opens as it is, or without the records from the first damaged one on. No change from before the damage is lost.
 // A longer search: MODEL_SEED=7 MODEL_RUNS=1000 npx vitest run test/model/damaging-store
-import { memoryStore, openCa, type Store } from '@leastwise/identity/node'
-import { openJournal } from '@leastwise/raftlog/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+
 import * as fc from 'fast-check'
+import { memoryStore, openCa, type Store } from 'leastwise/identity/node'
+import { openJournal } from 'leastwise/raftlog/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { catchWarnings, openTable } from '../base/node/block-state/support.ts'
+import { catchWarnings, openTable } from '../blocks/storage/state/support.ts'
 import { DAMAGES, damagingStore } from '../support/damaging-store.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)

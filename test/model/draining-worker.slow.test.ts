@@ -1,15 +1,15 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=1000 npx vitest run test/model/draining-worker
 import { existsSync, readdirSync } from 'node:fs'
+import * as fc from 'fast-check'
 import {
   createManualClock,
   dangerouslyWriteSecretsToDisk,
   type PlaceSecretsOptions,
   type StartingTask,
-} from '@leastwise/secrets/node'
-import * as fc from 'fast-check'
+} from 'leastwise/secrets/node'
 import { expect, it, vi } from 'vitest'
-import { imitate } from '../secrets/node/mock-fs.ts'
-import { openLinkedPair, startReceiver } from '../secrets/node/support.ts'
+import { openLinkedPair, startReceiver } from '../blocks/worker/support.ts'
+import { imitate } from '../packages/secrets/node/mock-fs.ts'
 import { requires } from '../support/probes.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)

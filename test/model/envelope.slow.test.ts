@@ -1,8 +1,9 @@
 // A host writes, compacts, changes its keys and restarts, while the saves of its keys fail or arrive late.
-import type { Envelope, KeyStore } from '@leastwise/raftlog'
+
 import * as fc from 'fast-check'
+import type { Envelope, KeyStore } from 'leastwise/raftlog'
 import { expect, it } from 'vitest'
-import { MemoryKeys, open, wrapperFor } from '../raftlog/envelope/envelope-bed.ts'
+import { MemoryKeys, open, wrapperFor } from '../packages/raftlog/envelope/envelope-bed.ts'
 import '../support/seeded-laws.ts'
 
 const FAULTS = ['none', 'lost', 'unanswered', 'late', 'unreadable'] as const

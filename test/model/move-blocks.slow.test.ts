@@ -2,8 +2,8 @@
 // last acknowledged. At most one storage serves, it has that content, and a documented call always brings it back.
 import files from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
-import type { Store } from '@leastwise/identity/node'
 import * as fc from 'fast-check'
+import type { Store } from 'leastwise/identity/node'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import {
   bytesAt,
@@ -17,7 +17,7 @@ import {
   reopen,
   type Storage,
   work,
-} from '../base/node/move/support.ts'
+} from '../blocks/storage/move/support.ts'
 import { collectWarnings } from '../support/warnings.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)

@@ -2,9 +2,9 @@
 // it needs a failed service, no list may hide a change, and everything recovers without a restart.
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { HOUR, MINUTE } from '../identity/blocks/running-clock.ts'
-import { newCsr, newGrant } from '../identity/blocks/support.ts'
-import { DATA, open, setUp, wrapperFor } from '../raftlog/envelope/envelope-bed.ts'
+import { HOUR, MINUTE } from '../blocks/machine/running-clock.ts'
+import { newCsr, newGrant } from '../blocks/machine/support.ts'
+import { DATA, open, setUp, wrapperFor } from '../packages/raftlog/envelope/envelope-bed.ts'
 import { controlTime, openOutageBed, readList, Service } from '../support/outages.ts'
 
 const [SEED, RUNS] = [Number(process.env['MODEL_SEED'] ?? 1), Number(process.env['MODEL_RUNS'] ?? 25)]

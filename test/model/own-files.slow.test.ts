@@ -6,11 +6,11 @@
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
-import type { StartingTask } from '@leastwise/secrets/node'
 import * as fc from 'fast-check'
+import type { StartingTask } from 'leastwise/secrets/node'
 import { expect, it, vi } from 'vitest'
-import { openLinkedPair, startReceiver } from '../secrets/node/support.ts'
-import { freshRoot } from '../secrets/node/tmpfs-root.ts'
+import { openLinkedPair, startReceiver } from '../blocks/worker/support.ts'
+import { freshRoot } from '../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../support/probes.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)

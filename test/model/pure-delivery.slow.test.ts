@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { readdirSync, readFileSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import * as fc from 'fast-check'
 import {
   assignmentsOf,
   completeSet,
@@ -15,13 +16,12 @@ import {
   type SecretCatalogueInput,
   secretCatalogue,
   withdraw,
-} from '@leastwise/secrets'
-import { chooseTmpfs } from '@leastwise/secrets/node'
-import * as fc from 'fast-check'
+} from 'leastwise/secrets'
+import { chooseTmpfs } from 'leastwise/secrets/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { requires } from '../support/probes.ts'
 import '../support/seeded-laws.ts'
-import { incrementalSet } from '../secrets/assignments/incremental-set.ts'
+import { incrementalSet } from '../packages/secrets/assignments/incremental-set.ts'
 
 type Files = Readonly<Record<string, string>>
 

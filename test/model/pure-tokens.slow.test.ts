@@ -1,5 +1,6 @@
 import { rootCertificates } from 'node:tls'
-import { mintJoinToken, redeemJoinToken, type TokenError, type TokenEvent, tokenRegistry } from '@leastwise/tokens'
+import * as fc from 'fast-check'
+import { mintJoinToken, redeemJoinToken, type TokenError, type TokenEvent, tokenRegistry } from 'leastwise/tokens'
 import {
   createManualClock,
   generateUnlockKey,
@@ -7,8 +8,7 @@ import {
   openJoinTokens,
   systemDigest,
   systemRandom,
-} from '@leastwise/tokens/node'
-import * as fc from 'fast-check'
+} from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import '../support/seeded-laws.ts'
 

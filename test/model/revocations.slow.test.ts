@@ -2,11 +2,11 @@
 // The seed decides how long each wait lasts. A search: REVOCATION_SEED=100 REVOCATION_RUNS=20 npx vitest run revocations
 import { X509Certificate } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { createNodeKey } from '@leastwise/identity/node'
+import { createNodeKey } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { createReturnRequest } from '../../packages/identity/src/node/blocks/return-request.ts'
-import { addKeyLink } from '../../packages/identity/src/recovery/key-links.ts'
-import { newCsr } from '../identity/blocks/support.ts'
+import { addKeyLink } from '../../blocks/membership/src/recovery/key-links.ts'
+import { createReturnRequest } from '../../blocks/server/src/protocol/return-request.ts'
+import { newCsr } from '../blocks/machine/support.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { type HandOut, type Member, openWorld, type Wait, type World } from './revocations/world.ts'
 

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import type { Server } from 'node:https'
 import { connect } from 'node:net'
+import * as fc from 'fast-check'
 import {
   type BlockEvent,
   type CaNode,
@@ -10,13 +11,12 @@ import {
   openCa,
   openIdentity,
   type Store,
-} from '@leastwise/identity/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { send, watchWarnings } from '../identity/blocks/protocol/support.ts'
-import { closedAtEnd, listen, newCsr } from '../identity/blocks/support.ts'
-import { type HostPair, leafIn, namesIn, renewPair, watchPairs } from '../identity/hosts/support.ts'
+import { type HostPair, leafIn, namesIn, renewPair, watchPairs } from '../blocks/machine/hosts/support.ts'
+import { send, watchWarnings } from '../blocks/machine/protocol/support.ts'
+import { closedAtEnd, listen, newCsr } from '../blocks/machine/support.ts'
 import { until } from '../support/until.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)

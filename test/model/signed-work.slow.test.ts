@@ -1,13 +1,13 @@
 // An operator changes the signed work, and a server serves any publication that there ever was, or nothing. The model
 // says that a worker decides by the newest publication that it was ever served, also after a restart.
 
-import type { MetadataSource, TrustError } from '@leastwise/trust'
-import type { CheckedWork, WorkCheck } from '@leastwise/trust/node'
 import * as fc from 'fast-check'
+import type { MetadataSource, TrustError } from 'leastwise/trust'
+import type { CheckedWork, WorkCheck } from 'leastwise/trust/node'
 import { expect, it } from 'vitest'
 import '../support/seeded-laws.ts'
+import { BILL, pinFile, signWork, textsOf } from '../blocks/trust/work-check-support.ts'
 import { tempDir } from '../support/temp-dir.ts'
-import { BILL, pinFile, signWork, textsOf } from '../trust/work-check-support.ts'
 
 interface Publication {
   readonly fetch: MetadataSource['fetch']

@@ -1,4 +1,4 @@
-import type { AnchorHead, RollbackAnchor } from '@leastwise/raftlog/parts'
+import type { AnchorHead, RollbackAnchor } from 'leastwise/raftlog/parts'
 import { beforeEach, describe, expect, it } from 'vitest'
 
 /** A default head, with the fields that a test overrides. */

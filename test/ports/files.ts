@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { Files } from '@leastwise/identity/node/parts'
+import type { Files } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../support/probes.ts'
 

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import type { KeyWrapper } from '@leastwise/raftlog'
+import type { KeyWrapper } from 'leastwise/raftlog'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 /** The setup of a wrapper under test. */

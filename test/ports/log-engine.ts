@@ -1,4 +1,4 @@
-import type { KeyWrapper, SealedLog } from '@leastwise/raftlog'
+import type { KeyWrapper, SealedLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../../packages/raftlog/src/entry.ts'
 

@@ -1,4 +1,4 @@
-import { type FileOwner, Secret, type SecretFile, type SecretMount } from '@leastwise/secrets/parts'
+import { type FileOwner, Secret, type SecretFile, type SecretMount } from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 
 /** A file, as the suite inspects it. */

@@ -1,4 +1,4 @@
-import type { SecretReader } from '@leastwise/secrets/parts'
+import type { SecretReader } from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 
 /** The setup of a reader under test. It holds exactly one granted value. */

@@ -1,4 +1,4 @@
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, systemVerifier } from 'leastwise/identity/node'
 import {
   allowShortLifetime,
   type Certificate,
@@ -9,7 +9,7 @@ import {
   type Role,
   type SigningAuthority,
   verifyPeer,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { MIN_LIFETIME_MS } from '../../packages/identity/src/issuing/lifetime.ts'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'

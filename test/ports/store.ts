@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
-import { createCsr } from '@leastwise/identity'
-import { checkStore, createNodeKey, openCa, openIdentity, type Store } from '@leastwise/identity/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { createCsr } from 'leastwise/identity'
+import { checkStore, createNodeKey, openCa, openIdentity, type Store } from 'leastwise/identity/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { closedAtEnd, newCsr, newGrant } from '../identity/blocks/support.ts'
+import { closedAtEnd, newCsr, newGrant } from '../blocks/machine/support.ts'
 import { until } from '../support/until.ts'
 
 /** Creates empty storage. Each call of the result connects to it, as another process would. */

@@ -1,10 +1,10 @@
 // Each test steals a key, derives more from it, follows docs/operations/after-a-leak.md, and tries all again.
-import { selfSignedRoot } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, systemPorts } from '@leastwise/identity/node'
+import { selfSignedRoot } from 'leastwise/identity'
+import { createNodeKey, exportPrivateKey, systemPorts } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { ANONYMOUS, call } from '../identity/blocks/protocol/support.ts'
-import { newCsr } from '../identity/blocks/support.ts'
-import { leafIn, renewPair, serveHost, servePair, visit, watchPairs } from '../identity/hosts/support.ts'
+import { leafIn, renewPair, serveHost, servePair, visit, watchPairs } from '../blocks/machine/hosts/support.ts'
+import { ANONYMOUS, call } from '../blocks/machine/protocol/support.ts'
+import { newCsr } from '../blocks/machine/support.ts'
 import { until } from '../support/until.ts'
 import { keyOf, openBlocksCluster } from './support/blocks-cluster.ts'
 

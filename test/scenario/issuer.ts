@@ -1,4 +1,4 @@
-import { openSigner, systemDigest } from '@leastwise/identity/node'
+import { openSigner, systemDigest } from 'leastwise/identity/node'
 import {
   type Authority,
   type Certificate,
@@ -8,8 +8,8 @@ import {
   type NodeRecord,
   openAuthority,
   type SyncSignatureVerifier,
-} from '@leastwise/identity/parts'
-import { issuingPartsOf } from '../../packages/identity/src/rotation/bundles.ts'
+} from 'leastwise/identity/parts'
+import { issuingPartsOf } from '../../blocks/membership/src/rotation/bundles.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import type { Requests } from './requests.ts'
 import { standInSigner } from './stand-in.ts'

@@ -1,5 +1,5 @@
-import type { Role } from '@leastwise/identity/parts'
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import type { Role } from 'leastwise/identity/parts'
+import { systemDigest, systemRandom } from 'leastwise/tokens/node'
 import {
   createId,
   hashTokenSecret,
@@ -9,10 +9,10 @@ import {
   TokenError,
   trustDigestOf,
   verifyTrustBundle,
-} from '@leastwise/tokens/parts'
-import { joinBundleAt, joinBundlesOf } from '../../packages/identity/src/rotation/bundles.ts'
+} from 'leastwise/tokens/parts'
+import { joinBundleAt, joinBundlesOf } from '../../blocks/membership/src/rotation/bundles.ts'
 import { createTokenSecret } from '../../packages/tokens/src/token-secret.ts'
-import { formatJoinToken } from '../tokens/format-join-token.ts'
+import { formatJoinToken } from '../packages/tokens/format-join-token.ts'
 import { ask, newNode } from './nodes.ts'
 import { NODES_PER_TOKEN } from './requests.ts'
 import { later, SECOND_MS, type Sim, type SimNode } from './sim.ts'

@@ -5,12 +5,12 @@ import {
   parseTrustBundle,
   renewalDelay,
   verifyPeerSync,
-} from '@leastwise/identity/parts'
-import { observePresented } from '../../packages/identity/src/extras/phased-rotation/observe.ts'
-import { mayRenew } from '../../packages/identity/src/membership/member-authorizer.ts'
-import { nodeOf } from '../../packages/identity/src/membership/membership-state.ts'
+} from 'leastwise/identity/parts'
+import { mayRenew } from '../../blocks/membership/src/membership/member-authorizer.ts'
+import { nodeOf } from '../../blocks/membership/src/membership/membership-state.ts'
+import { rotationRootsOf, trustBundleOf } from '../../blocks/membership/src/rotation/bundles.ts'
+import { observePresented } from '../../manager/packages/swarm/src/phased-rotation/observe.ts'
 import { retryDelay } from '../../packages/identity/src/renewal/renewal-schedule.ts'
-import { rotationRootsOf, trustBundleOf } from '../../packages/identity/src/rotation/bundles.ts'
 import { testNodeId } from '../support/test-authority.ts'
 import { fetchList } from './evicting.ts'
 import type { Issued } from './issuer.ts'

@@ -37,11 +37,11 @@ describe('examples/own-orchestrator', () => {
       const resolved = []
       registerHooks({ resolve: (name, context, next) => (resolved.push(name), next(name, context)) })
       const loaded = () => resolved.some((name) => name.includes('@peculiar'))
-      const { openCa } = await import('@leastwise/identity/node')
+      const { openCa } = await import('leastwise/identity/node')
       const ca = await openCa({ directory: process.argv[1] })
       await ca.crl()
       const before = loaded()
-      await import('@leastwise/identity/x509')
+      await import('leastwise/identity/x509')
       console.log(before, loaded())`
     const args = ['--input-type=module', '-e', program, tempDir()]
     expect(spawnSync(process.execPath, args, { cwd: built, encoding: 'utf8' }).stdout).toBe('false true\n')

@@ -14,8 +14,7 @@ const [A, B, C] = [removal('a', BACKUP - 5000), removal('b'), removal('c')]
 
 function copyExample(files: Readonly<Record<string, string | Uint8Array>> = {}) {
   const [cwd, env] = [tempDir(), {} as NodeJS.ProcessEnv]
-  for (const [name, text] of filesOf('examples/production'))
-    writeFileSync(join(cwd, name), text.replaceAll("'leastwise/", "'@leastwise/"))
+  for (const [name, text] of filesOf('examples/production')) writeFileSync(join(cwd, name), text)
   for (const [name, content] of Object.entries(files)) writeFileSync(join(cwd, name), content)
   mkdirSync(join(cwd, 'node_modules'))
   symlinkSync(resolve(import.meta.dirname, '../../node_modules/@leastwise'), join(cwd, 'node_modules/@leastwise'))

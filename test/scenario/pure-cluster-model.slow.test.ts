@@ -1,7 +1,8 @@
 // Two servers of `examples/pure-cluster` share a row. They get random calls, while writes fail, lose their answer, or
 // are overtaken by the other server. Each answer must be the one of a plain model.
-import { generateUnlockKey } from '@leastwise/tokens/node'
+
 import * as fc from 'fast-check'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import {
   buildPureExample,

@@ -19,7 +19,7 @@ describe('examples/pure', () => {
   ])('passes %s', (file) => {
     const cwd = tempDir()
     symlinkSync(resolve(import.meta.dirname, '../../node_modules'), join(cwd, 'node_modules'), 'junction')
-    for (const [name, text] of FILES) writeFileSync(join(cwd, name), text.replaceAll("'leastwise/", "'@leastwise/"))
+    for (const [name, text] of FILES) writeFileSync(join(cwd, name), text)
     const options = { cwd, env: {}, encoding: 'utf8', timeout: 100_000 } as const
     const { stdout, status } = spawnSync(process.execPath, ['--test', file], options)
     expect(status, stdout).toBe(0)

@@ -1,4 +1,4 @@
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import {
   buildPureExample,

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openRaftStorage } from '@leastwise/raftlog/node'
+import { openRaftStorage } from 'leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
 import { filesBelow } from '../support/files-below.ts'
 import { requires } from '../support/probes.ts'

@@ -14,11 +14,11 @@ import {
   type MembershipCommand,
   type MembershipEvent,
   membership,
-} from '@leastwise/identity/parts'
-import { type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from '@leastwise/tokens/parts'
-import { evictionBookEvents } from '../../packages/identity/src/eviction/eviction-book.ts'
-import { membershipEvents } from '../../packages/identity/src/membership/membership.ts'
-import { authorityEvents } from '../../packages/identity/src/rotation/authority-state.ts'
+} from 'leastwise/identity/parts'
+import { type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from 'leastwise/tokens/parts'
+import { evictionBookEvents } from '../../blocks/membership/src/eviction/eviction-book.ts'
+import { membershipEvents } from '../../blocks/membership/src/membership/membership.ts'
+import { authorityEvents } from '../../blocks/membership/src/rotation/authority-state.ts'
 
 /** Everything durable of the cluster. */
 export interface ClusterState {

@@ -1,11 +1,11 @@
 // What a compromised server can do with the key that `operator.ts timer` writes.
 import { createPrivateKey, type KeyObject, sign } from 'node:crypto'
-import { clearWrapper } from '@leastwise/raftlog'
-import { createAgeKey, createPublisher, openWorkCheck } from '@leastwise/trust/node'
+import { clearWrapper } from 'leastwise/raftlog'
+import { createAgeKey, createPublisher, openWorkCheck } from 'leastwise/trust/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { canonicalJson } from '../../blocks/trust/src/json/canonical-json.ts'
+import { jsonOf } from '../../blocks/trust/src/json/json-of.ts'
 import { collectPublication, createTimerKey, type Publication } from '../../examples/signed-jobs/signing.ts'
-import { canonicalJson } from '../../packages/trust/src/json/canonical-json.ts'
-import { jsonOf } from '../../packages/trust/src/json/json-of.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 type Files = Publication['files']

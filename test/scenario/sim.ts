@@ -8,7 +8,7 @@ import type {
   Schedule,
   StragglerReason,
   SyncSignatureVerifier,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import type { Draws } from './draws.ts'
 import type { EventQueue } from './event-queue.ts'
 import type { Issuer } from './issuer.ts'

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
-import { systemVerifier } from '@leastwise/identity/node'
-import type { Csr, Signer, SyncSignatureVerifier } from '@leastwise/identity/parts'
+import { systemVerifier } from 'leastwise/identity/node'
+import type { Csr, Signer, SyncSignatureVerifier } from 'leastwise/identity/parts'
 
 /** No signature that a certificate can have is of this length: a DER sequence of two numbers of 32 bytes is longer. */
 const STAND_IN_BYTES = 32

@@ -1,4 +1,4 @@
-import type { Certificate } from '@leastwise/identity'
+import type { Certificate } from 'leastwise/identity'
 
 /** What follows the leaves of one issuer; all of them are verified or refused alike. */
 export interface ChainKind {

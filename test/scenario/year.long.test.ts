@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
-import { systemVerifier } from '@leastwise/identity/node'
-import { parseTrustBundle, verifyPeerSync } from '@leastwise/identity/parts'
+import { systemVerifier } from 'leastwise/identity/node'
+import { parseTrustBundle, verifyPeerSync } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { testCluster } from '../support/test-authority.ts'
 import { CAUSES, sum } from './load-curve.ts'

@@ -1,4 +1,4 @@
-import type { Store } from '@leastwise/identity/node'
+import type { Store } from 'leastwise/identity/node'
 import { testStore } from './test-store.ts'
 
 export type Damage = (record: Uint8Array) => Uint8Array

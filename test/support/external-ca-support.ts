@@ -5,7 +5,6 @@ import { createServer, type Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { TLSSocket } from 'node:tls'
-import { issueOperatorCertificate } from '@leastwise/identity/internal'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -13,18 +12,19 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import {
   type Certificate,
   issueCertificate,
+  issueOperatorCertificate,
   parseCertificate,
   parseClusterId,
   parseCsr,
   parseNodeId,
   type Role,
-} from '@leastwise/identity/parts'
-import { OPERATOR_PROFILE } from '../../packages/identity/src/external/external-authority.ts'
-import { altNames, ipName } from '../identity/support/external-support.ts'
+} from 'leastwise/identity/parts'
+import { OPERATOR_PROFILE } from '../../blocks/external/src/ca/external-authority.ts'
+import { altNames, ipName } from '../blocks/external/support/external-support.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -34,7 +34,7 @@ import {
   forgeName,
   keyUsage,
   SERVER,
-} from '../identity/support/forge.ts'
+} from '../packages/identity/support/forge.ts'
 import { type TestCluster, testCluster } from './test-authority.ts'
 
 const HOUR_MS = 3_600_000

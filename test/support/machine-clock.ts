@@ -1,5 +1,5 @@
 import type { Clock } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from 'leastwise/identity/node'
 
 /** A test may replace `Date.now` to set the clock of a manager. */
 const realNow = Date.now

@@ -1,6 +1,6 @@
 // Servers of the blocks whose services fail on demand, under a time that only the test moves.
 import { setImmediate } from 'node:timers/promises'
-import { openAuthority, type Signer, selfSignedRoot } from '@leastwise/identity'
+import { openAuthority, type Signer, selfSignedRoot } from 'leastwise/identity'
 import {
   type CaOptions,
   createNodeKey,
@@ -9,15 +9,15 @@ import {
   type Store,
   systemClock,
   systemPorts,
-} from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { onTestFinished, vi } from 'vitest'
-import { readEntries, readSignedList } from '../../packages/identity/src/eviction/list-codec.ts'
-import { localAuthority } from '../../packages/identity/src/external/signing-authority.ts'
-import { watchWarnings } from '../identity/blocks/protocol/support.ts'
-import { MINUTE, runningClock } from '../identity/blocks/running-clock.ts'
-import { newCsr, newGrant } from '../identity/blocks/support.ts'
+import { localAuthority } from '../../blocks/external/src/ca/signing-authority.ts'
+import { readEntries, readSignedList } from '../../blocks/membership/src/eviction/list-codec.ts'
+import { watchWarnings } from '../blocks/machine/protocol/support.ts'
+import { MINUTE, runningClock } from '../blocks/machine/running-clock.ts'
+import { newCsr, newGrant } from '../blocks/machine/support.ts'
 
 /** The way from one process to a remote service. */
 export class Service {

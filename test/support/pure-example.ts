@@ -2,14 +2,9 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { createCsr } from '@leastwise/identity'
-import {
-  anonymousContextOptions,
-  clientContextOptions,
-  createNodeKey,
-  exportPrivateKey,
-} from '@leastwise/identity/node'
-import { decodeAssignmentSet } from '@leastwise/secrets'
+import { createCsr } from 'leastwise/identity'
+import { anonymousContextOptions, clientContextOptions, createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
+import { decodeAssignmentSet } from 'leastwise/secrets'
 import { buildProgram, filesOf } from './build-program.ts'
 
 export interface Row {

@@ -1,4 +1,4 @@
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import type { Member } from './raft-cluster.ts'
 
 /** Lets a worker join in this process, and resolves with its id. */

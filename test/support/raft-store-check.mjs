@@ -1,5 +1,5 @@
 // A member of `examples/raft` that runs `checkStore` on the replicated store. It runs in the folder of the built example.
-import { checkStore } from '@leastwise/identity/node'
+import { checkStore } from 'leastwise/identity/node'
 import { startMember } from './start-member.js'
 import { storeOf } from './store.js'
 

@@ -1,5 +1,5 @@
-import { systemVerifier } from '@leastwise/identity/node'
-import type { SyncSignatureVerifier } from '@leastwise/identity/parts'
+import { systemVerifier } from 'leastwise/identity/node'
+import type { SyncSignatureVerifier } from 'leastwise/identity/parts'
 
 const inLetters = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')

@@ -5,7 +5,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import {
   type Authority,
   allowShortLifetime,
@@ -20,8 +20,8 @@ import {
   parseClusterId,
   parseNodeId,
   type Role,
-} from '@leastwise/identity/parts'
-import { createRoot } from '@leastwise/identity/x509'
+} from 'leastwise/identity/parts'
+import { createRoot } from 'leastwise/identity/x509'
 
 /** A node of a {@link TestCluster}, with everything that it would hold. */
 export interface TestNode {

@@ -1,4 +1,4 @@
-import type { Store } from '@leastwise/identity/node'
+import type { Store } from 'leastwise/identity/node'
 
 type Records = Awaited<ReturnType<Store['read']>>
 

@@ -1,5 +1,5 @@
-import type { Signer } from '@leastwise/identity'
-import { createNodeKey } from '@leastwise/identity/node'
+import type { Signer } from 'leastwise/identity'
+import { createNodeKey } from 'leastwise/identity/node'
 
 /** A key in a KMS that signs with its newest version. It is a class, so `sign` needs its receiver. */
 export class VersionedKey implements Signer {

@@ -1,5 +1,5 @@
 import { onTestFinished, vi } from 'vitest'
-import { givenDeciderWarnings } from '../../packages/raftlog/src/node/app-state/decider-warnings.ts'
+import { givenDeciderWarnings } from '../../blocks/log/src/app-state/decider-warnings.ts'
 
 /** Collects the messages of the process's warnings until the end of the test. With `code`, it returns only those. */
 export function collectWarnings(code = 'LEASTWISE_'): () => string[] {

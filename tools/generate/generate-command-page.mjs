@@ -97,7 +97,7 @@ const sections = JSON.parse(told.stdout).map(({ name, usage, summary, more, opti
     ),
   ].join('\n\n'),
 )
-const others = ['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.js'].map((path) => {
+const others = ['blocks/commands/bin/log.js', 'blocks/commands/bin/scan-leaks.js'].map((path) => {
   const help = spawnSync(process.execPath, [join(root, path), '--help'], { encoding: 'utf8' }).stdout
   return `## ${/^usage: (\S+)/.exec(help)[1]}\n\n\`\`\`\n${help}\`\`\``
 })

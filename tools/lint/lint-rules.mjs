@@ -72,30 +72,26 @@ const oneAtATime = {
 }
 
 const ROOT = join(import.meta.dirname, '../..')
-const CA = 'identity/src/node/blocks/ca'
-const PROTOCOL = 'identity/src/node/blocks/protocol'
+const CA = 'server/src/ca'
+const PROTOCOL = 'machine/src/protocol'
 /** The writer and the readers of each link between the blocks, as in docs/contributing/architecture.md. */
 const LINKS = {
   CA_LINK: { writer: `${CA}/ca-link.ts`, readers: [`${CA}/read-ca-link.ts`] },
   LIST_WATCH: {
     writer: `${CA}/ca-link.ts`,
-    readers: [`${CA}/read-ca-link.ts`, 'secrets/src/node/server/ca-memory.ts'],
+    readers: [`${CA}/read-ca-link.ts`, 'server/src/secrets/ca-memory.ts'],
   },
   IDENTITY_LINK: {
-    writer: 'identity/src/node/blocks/opening/running-identity.ts',
-    readers: ['secrets/src/node/worker/read-identity-link.ts'],
+    writer: 'machine/src/opening/running-identity.ts',
+    readers: ['worker/src/tasks/read-identity-link.ts'],
   },
-  SECRETS_LINK: { writer: 'secrets/src/node/server/open-secrets.ts', readers: [`${PROTOCOL}/read-secrets-link.ts`] },
-  TOKENS_LINK: { writer: 'tokens/src/node/open-join-tokens.ts', readers: [`${PROTOCOL}/read-tokens-link.ts`] },
+  SECRETS_LINK: { writer: 'server/src/open-secrets.ts', readers: [`${PROTOCOL}/read-secrets-link.ts`] },
+  TOKENS_LINK: { writer: 'server/src/open-join-tokens.ts', readers: [`${PROTOCOL}/read-tokens-link.ts`] },
 }
 /** These files define the symbols, or list them as exports. */
 const DEFINES_LINKS = /^base\/src\/node\/(index|block\/(block-links|list-watch))\.ts$/
 /** These files use `Reflect.get` for an argument of the host, which may have any type. */
-const READS_ARGUMENTS = [
-  `${CA}/ca-root.ts`,
-  `${CA}/read-request.ts`,
-  'identity/src/node/blocks/identity/identity-servers.ts',
-]
+const READS_ARGUMENTS = [`${CA}/ca-root.ts`, `${CA}/read-request.ts`, 'machine/src/identity/identity-servers.ts']
 
 /** Only the writer and the readers of a link name its symbol, and no other file of a block looks for hidden members. */
 const links = {
@@ -116,7 +112,7 @@ const links = {
       },
       "MemberExpression[object.name='Symbol'][property.name='for']"(node) {
         if (file !== LINKS.CA_LINK.writer)
-          context.report({ node, message: 'define the symbol of a link in base/src/node/block/block-links.ts' })
+          context.report({ node, message: 'define the symbol of a link in storage/src/block/block-links.ts' })
       },
     }
   },

@@ -9,18 +9,18 @@ const PACKAGES = join(import.meta.dirname, '../..', 'packages')
 
 /** The blocks and the pure calls of the five jobs, and the check of signed work, by the folder of their entry point. */
 const CALLS = {
-  'base/src/node/move': 'runMove',
+  'storage/src/move': 'runMove',
   'identity/src': `selfSignedRoot, openAuthority, issueCertificate, createCsr, parseCsr, verifyCsr, renewalDelay,
     verifyPeer, allowRoles, parseCertificate, parseClusterId, parseNodeId, parseZone, issueHostCertificate`,
-  'identity/src/node': `openCa, openIdentity, memoryStore, mongoStore, mysqlStore, postgresStore, redisStore,
+  'mtls/src': `openCa, openIdentity, memoryStore, mongoStore, mysqlStore, postgresStore, redisStore,
     sqliteStore, createNodeKey, exportPrivateKey, openSigner, systemDigest, systemRandom, systemVerifier`,
   'raftlog/src': 'openEnvelope',
-  'raftlog/src/node': 'openJournal, openRaftStorage, encodeEvent, decodeEvent, fileKeyStore, nodeCipherSuite',
+  'log/src': 'openJournal, openRaftStorage, encodeEvent, decodeEvent, fileKeyStore, nodeCipherSuite',
   'secrets/src': `secretCatalogue, assignmentsOf, completeSet, createHold, planDelivery, deliver, withdraw, memoryMount,
     encodeAssignmentSet, decodeAssignmentSet, encodeCatalogueEvent, decodeCatalogueEvent`,
-  'secrets/src/node': 'openSecrets, receiveSecrets, placeSecrets',
+  'worker/src': 'openSecrets, receiveSecrets, placeSecrets',
   'tokens/src': 'tokenRegistry, mintJoinToken, redeemJoinToken, parseJoinToken, verifyTrustBundle, createId',
-  'tokens/src/node': 'openJoinTokens, generateUnlockKey',
+  'server/src/tokens': 'openJoinTokens, generateUnlockKey',
   'trust/src/node': 'openWorkCheck',
 }
 

@@ -1,14 +1,8 @@
 // The names of `index.ts`, and the lower parts for applications that keep their own state.
 
-export { resetsApart } from '@leastwise/base/node'
-export type { WebCryptoKey } from './blocks/ca/ca-root.ts'
-export type { X509Input } from './blocks/given-files.ts'
-export { type EvictionFile, type EvictionFileOptions, openEvictionFile } from './disk/eviction-file.ts'
-export type { FileFacts, Files, HeldDirectory, OpenFile, ReadFile } from './disk/files.ts'
-export type { ExternalCaOptions } from './external/connect-external-ca.ts'
-export { hmacAuthenticator } from './external/hmac-authenticator.ts'
-export { type ClientIdentity, type HttpsPostOptions, httpsPost } from './external/https-post.ts'
-export type { ListenAddress } from './extras/bind-guard/bind-guard.ts'
+export type { ExternalCaOptions } from '@leastwise/external/ca/connect-external-ca.ts'
+export { hmacAuthenticator } from '@leastwise/external/ca/hmac-authenticator.ts'
+export { type ClientIdentity, type HttpsPostOptions, httpsPost } from '@leastwise/external/ca/https-post.ts'
 export {
   openPkcs11,
   type Pkcs11Options,
@@ -17,33 +11,37 @@ export {
   type TokenKeyHandle,
   type TokenSigner,
   type TokenWrappingKey,
-} from './extras/hsm/open-pkcs11.ts'
-export type { TokenKeyChoice, TokenKeyFacts, TokenKeyKind } from './extras/hsm/token-keys.ts'
-export type { TokenChoice } from './extras/hsm/token-session.ts'
-export type { PinSource } from './extras/hsm/token-turns.ts'
-export { type HotHttp2, type HotHttp2Options, hotHttp2 } from './extras/http2-client/hot-http2.ts'
-export type { BatchRequest, BatchResult } from './extras/issue-pool/batch.ts'
-export { createIssuePool, type IssuePool, type IssuePoolOptions } from './extras/issue-pool/issue-pool.ts'
-export { type OperatorTrust, operatorOf, operatorServerOptions } from './extras/operators/operator-of.ts'
-export * from './index.ts'
-export { type KeyFile, type KeyFileOptions, openKeyFile } from './keys/key-file.ts'
-export type { KeyFileContent, KeyFileFacts } from './keys/key-file-content.ts'
-export type { PendingKey } from './keys/next-key.ts'
+} from '@leastwise/external/hsm/open-pkcs11.ts'
+export type { TokenKeyChoice, TokenKeyFacts, TokenKeyKind } from '@leastwise/external/hsm/token-keys.ts'
+export type { TokenChoice } from '@leastwise/external/hsm/token-session.ts'
+export type { PinSource } from '@leastwise/external/hsm/token-turns.ts'
+export type { BatchRequest, BatchResult } from '@leastwise/external/issue-pool/batch.ts'
+export { createIssuePool, type IssuePool, type IssuePoolOptions } from '@leastwise/external/issue-pool/issue-pool.ts'
+export { resetsApart } from '@leastwise/mtls/http/resets-apart.ts'
+export {
+  type EvictionFile,
+  type EvictionFileOptions,
+  openEvictionFile,
+} from '@leastwise/mtls/key-file/eviction-file.ts'
+export type { FileFacts, Files, HeldDirectory, OpenFile, ReadFile } from '@leastwise/mtls/key-file/files.ts'
+export { type KeyFile, type KeyFileOptions, openKeyFile } from '@leastwise/mtls/key-file/key-file.ts'
+export type { KeyFileContent, KeyFileFacts } from '@leastwise/mtls/key-file/key-file-content.ts'
+export type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 export {
   type Connection,
   type ConnectionRegistry,
   type ConnectionRegistryOptions,
   createConnectionRegistry,
-} from './tls/connection-registry.ts'
-export type { CertificatesInput, TlsIdentityInput } from './tls/given-identity.ts'
+} from '@leastwise/mtls/tls/connection-registry.ts'
+export type { CertificatesInput, TlsIdentityInput } from '@leastwise/mtls/tls/given-identity.ts'
 export {
   type GrpcCall,
   type GrpcInjector,
   type GrpcServer,
   type GrpcServerModule,
   serveGrpc,
-} from './tls/grpc-server.ts'
-export { type HotAgent, type HotAgentOptions, hotAgent } from './tls/hot-agent.ts'
+} from '@leastwise/mtls/tls/grpc-server.ts'
+export { type HotAgent, type HotAgentOptions, hotAgent } from '@leastwise/mtls/tls/hot-agent.ts'
 export {
   type ClosableDispatcher,
   type Connector,
@@ -51,9 +49,10 @@ export {
   type HotConnectorOptions,
   type HotDispatcher,
   hotDispatcher,
-} from './tls/hot-dispatcher.ts'
-export { type GrpcChannel, type GrpcModule, type HotGrpcOptions, hotGrpcChannel } from './tls/hot-grpc.ts'
-export { hotTls } from './tls/hot-tls.ts'
+} from '@leastwise/mtls/tls/hot-dispatcher.ts'
+export { type GrpcChannel, type GrpcModule, type HotGrpcOptions, hotGrpcChannel } from '@leastwise/mtls/tls/hot-grpc.ts'
+export { type HotHttp2, type HotHttp2Options, hotHttp2 } from '@leastwise/mtls/tls/hot-http2.ts'
+export { hotTls } from '@leastwise/mtls/tls/hot-tls.ts'
 export type {
   DialOptions,
   HotTls,
@@ -61,12 +60,17 @@ export type {
   OwnedHotTls,
   SwappablePool,
   SwappableServer,
-} from './tls/hot-tls-types.ts'
-export type { DrainOptions, DrainReport } from './tls/live-connections.ts'
-export type { ManagerTrust } from './tls/manager-check.ts'
-export { createPeerGate, type PeerGate, type PeerGateOptions } from './tls/peer-gate.ts'
-export type { PeerTrust } from './tls/peer-of.ts'
-export type { GrpcConnector, GrpcCredentials } from './tls/private-fields.ts'
-export type { DialSettings } from './tls/stock-settings.ts'
-export type { AlpnProtocol, ManagerServerName, TlsIdentity } from './tls/tls-options.ts'
-export type { UndiciModule } from './tls/undici-agents.ts'
+} from '@leastwise/mtls/tls/hot-tls-types.ts'
+export type { DrainOptions, DrainReport } from '@leastwise/mtls/tls/live-connections.ts'
+export type { ManagerTrust } from '@leastwise/mtls/tls/manager-check.ts'
+export { type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/mtls/tls/operator-of.ts'
+export { createPeerGate, type PeerGate, type PeerGateOptions } from '@leastwise/mtls/tls/peer-gate.ts'
+export type { PeerTrust } from '@leastwise/mtls/tls/peer-of.ts'
+export type { GrpcConnector, GrpcCredentials } from '@leastwise/mtls/tls/private-fields.ts'
+export type { DialSettings } from '@leastwise/mtls/tls/stock-settings.ts'
+export type { AlpnProtocol, ManagerServerName, TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
+export type { UndiciModule } from '@leastwise/mtls/tls/undici-agents.ts'
+export type { WebCryptoKey } from '@leastwise/server/ca/ca-root.ts'
+export type { X509Input } from '@leastwise/server/protocol/given-files.ts'
+export type { ListenAddress } from '@leastwise/swarm/node/bind-guard/bind-guard.ts'
+export * from './identity-node.ts'

@@ -1,12 +1,12 @@
 // The blocks, and the ports for Node.
 
 // A certificate authority
-export { type OpenCaOptions, openCa } from './blocks/opening/open-ca.ts'
-export type { Ca, CaGrant, CaNode, CaOptions, OpenCa } from './blocks/ca/ca-types.ts'
-export type { CaRootOptions } from './blocks/ca/ca-root.ts'
+export { type OpenCaOptions, openCa } from '@leastwise/server/open-ca.ts'
+export type { Ca, CaGrant, CaNode, CaOptions, OpenCa } from '@leastwise/server/ca/ca-types.ts'
+export type { CaRootOptions } from '@leastwise/server/ca/ca-root.ts'
 
 // The identity of a machine
-export { type OpenIdentityOptions, openIdentity } from './blocks/opening/open-identity.ts'
+export { type OpenIdentityOptions, openIdentity } from '@leastwise/machine/open-identity.ts'
 export type {
   CaIdentityOptions,
   Identity,
@@ -16,30 +16,41 @@ export type {
   OpenIdentity,
   ServeHttpsOptions,
   UrlIdentityOptions,
-} from './blocks/identity/identity-types.ts'
-export type { IdentityRequestOptions } from './blocks/request-types.ts'
-export type { IdentityClients } from './blocks/identity/identity-clients.ts'
+} from '@leastwise/machine/identity/identity-types.ts'
+export type { IdentityRequestOptions } from '@leastwise/server/protocol/request-types.ts'
+export type { IdentityClients } from '@leastwise/machine/identity/identity-clients.ts'
 
 // Private keys
-export { openSigner } from './keys/given-key.ts'
-export { createNodeKey, exportPrivateKey, type LocalSigner, systemVerifier } from './keys/signer.ts'
+export { openSigner } from '@leastwise/identity/node/given-key.ts'
+export { createNodeKey, exportPrivateKey, type LocalSigner, systemVerifier } from '@leastwise/identity/node/signer.ts'
 
 // TLS for a host of the pure calls
-export { anonymousContextOptions, clientContextOptions, serverContextOptions } from './tls/tls-options.ts'
-export { peerOf } from './tls/peer-of.ts'
+export { anonymousContextOptions, clientContextOptions, serverContextOptions } from '@leastwise/mtls/tls/tls-options.ts'
+export { peerOf } from '@leastwise/mtls/tls/peer-of.ts'
 
 // The SPIFFE identity of a TLS peer
-export { type SvidTrust, svidOf } from './extras/spiffe/svid-of.ts'
+export { type SvidTrust, svidOf } from '@leastwise/mtls/tls/svid-of.ts'
 
 // Unlock keys and ports
-export { generateUnlockKey, memoryStore, type BlockEvent, type Store } from '@leastwise/base/node'
-export { systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
-export { systemPorts } from './system-ports.ts'
+export { generateUnlockKey } from '@leastwise/base/node/unlock-key.ts'
+export { memoryStore, type Store } from '@leastwise/storage/stores/store.ts'
+export type { BlockEvent } from '@leastwise/storage/block/block-events.ts'
+export { systemClock } from '@leastwise/base/node/clock.ts'
+export { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
+export { systemPorts } from '@leastwise/identity/node/system-ports.ts'
 
 // Stores in your database
-export { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore, storeTables } from '@leastwise/base/node'
-export type { MongoHandle, RedisHandle, SqlHandle, SqliteHandle } from '@leastwise/base/node'
-export type { ReadyStore, SqlStoreOptions, StoreOptions } from '@leastwise/base/node'
+export {
+  mongoStore,
+  mysqlStore,
+  postgresStore,
+  redisStore,
+  sqliteStore,
+} from '@leastwise/storage/stores/ready-stores.ts'
+export { storeTables } from '@leastwise/storage/stores/store-tables.ts'
+export type { MongoHandle, RedisHandle, SqlHandle, SqliteHandle } from '@leastwise/storage/stores/database-handles.ts'
+export type { ReadyStore, SqlStoreOptions, StoreOptions } from '@leastwise/storage/stores/store-options.ts'
 
 // Tests without a disk, and without waiting
-export { checkStore, createManualClock, type ManualClock } from '@leastwise/base/node'
+export { checkStore } from '@leastwise/storage/stores/check-store.ts'
+export { createManualClock, type ManualClock } from '@leastwise/base/node/manual-clock.ts'

@@ -1,12 +1,16 @@
 // The names of `index.ts`, and the lower parts for applications that keep their own state.
 
-export type { AesGcmParameters, SubtleWrapping, WebCryptoWrapperOptions } from '../extras/key-wrappers/web-crypto.ts'
-export { nodeFiles } from './disk/node-files.ts'
-export { headFile } from './extras/anchors/head-file.ts'
-export { type TpmCounterOptions, tpmCounter } from './extras/anchors/tpm-counter.ts'
-export type { AgeLibrary } from './extras/backup/age.ts'
-export { type KmsWrapperOptions, kmsWrapper } from './extras/key-wrappers/kms-v2.ts'
-export { allowWeakScryptCost, type ScryptCost } from './extras/key-wrappers/passphrase.ts'
-export { webCryptoWrapper } from './extras/key-wrappers/web-crypto.ts'
-export { type RepairDirectoryOptions, repairDirectory } from './extras/repair/repair-directory.ts'
-export * from './index.ts'
+export { type RepairDirectoryOptions, repairDirectory } from '@leastwise/commands/log/repair-directory.ts'
+export { type KmsWrapperOptions, kmsWrapper } from '@leastwise/external/kms/kms-v2.ts'
+export { headFile } from '@leastwise/log/anchor/head-file.ts'
+export { type TpmCounterOptions, tpmCounter } from '@leastwise/log/anchor/tpm-counter.ts'
+export type { AgeLibrary } from '@leastwise/log/backup/age.ts'
+export { nodeFiles } from '@leastwise/log/disk/node-files.ts'
+export { allowWeakScryptCost, type ScryptCost } from '@leastwise/raftlog/node/passphrase.ts'
+export { webCryptoWrapper } from '@leastwise/raftlog/node/web-crypto.ts'
+export type {
+  AesGcmParameters,
+  SubtleWrapping,
+  WebCryptoWrapperOptions,
+} from '@leastwise/raftlog/wrappers/web-crypto.ts'
+export * from './raftlog-node.ts'

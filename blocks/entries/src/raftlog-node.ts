@@ -1,41 +1,51 @@
 // The blocks, and the ports for Node.
 
 // Events and a state
-export { type OpenJournalOptions, openJournal } from './journal/journal.ts'
-export type { DeciderJournal, Journal, JournalOptions, StoreJournalOptions } from './journal/journal-types.ts'
-export { decodeEvent, encodeEvent } from './event-codec.ts'
+export { type OpenJournalOptions, openJournal } from '@leastwise/log/journal/journal.ts'
+export type {
+  DeciderJournal,
+  Journal,
+  JournalOptions,
+  StoreJournalOptions,
+} from '@leastwise/log/journal/journal-types.ts'
+export { decodeEvent, encodeEvent } from '@leastwise/log/journal/event-codec.ts'
 
 // A storage for a Raft library
-export { openRaftStorage, type RaftStorageOptions } from './log/open-raft-storage.ts'
+export { openRaftStorage, type RaftStorageOptions } from '@leastwise/log/open/open-raft-storage.ts'
 
 // A log of bytes, and its keys
-export { createLog, type LogOptions, openLog } from './log/open-log.ts'
-export { fileKeyStore } from './keys/file-key-store.ts'
-export { type PassphraseWrapperOptions, passphraseWrapper } from './extras/key-wrappers/passphrase.ts'
+export { createLog, type LogOptions, openLog } from '@leastwise/log/open/open-log.ts'
+export { fileKeyStore } from '@leastwise/raftlog/node/file-key-store.ts'
+export { type PassphraseWrapperOptions, passphraseWrapper } from '@leastwise/raftlog/node/passphrase.ts'
 
 // Backups in files
-export { readBackupFile, writeBackupFile } from './extras/backup/backup-file.ts'
-export { type RestoreLogOptions, restoreLog } from './extras/backup/restore-log.ts'
-export { type AgeWrapperOptions, ageWrapper } from './extras/backup/age.ts'
+export { readBackupFile, writeBackupFile } from '@leastwise/log/backup/backup-file.ts'
+export { type RestoreLogOptions, restoreLog } from '@leastwise/log/backup/restore-log.ts'
+export { type AgeWrapperOptions, ageWrapper } from '@leastwise/log/backup/age.ts'
 
 // Notice a rollback
-export { fileAnchor } from './extras/anchors/file-anchor.ts'
+export { fileAnchor } from '@leastwise/log/anchor/file-anchor.ts'
 
 // Unlock keys and ports
-export { generateUnlockKey, systemClock, systemRandom } from '@leastwise/base/node'
-export { nodeCipherSuite } from './keys/cipher-suite.ts'
+export { generateUnlockKey } from '@leastwise/base/node/unlock-key.ts'
+export { systemClock } from '@leastwise/base/node/clock.ts'
+export { systemRandom } from '@leastwise/base/node/crypto.ts'
+export { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
 
 // Stores in your database
-export { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore, storeTables } from '@leastwise/base/node'
-export type { MongoHandle, RedisHandle, SqlHandle, SqliteHandle } from '@leastwise/base/node'
-export type { ReadyStore, SqlStoreOptions, StoreOptions } from '@leastwise/base/node'
+export {
+  mongoStore,
+  mysqlStore,
+  postgresStore,
+  redisStore,
+  sqliteStore,
+} from '@leastwise/storage/stores/ready-stores.ts'
+export { storeTables } from '@leastwise/storage/stores/store-tables.ts'
+export type { MongoHandle, RedisHandle, SqlHandle, SqliteHandle } from '@leastwise/storage/stores/database-handles.ts'
+export type { ReadyStore, SqlStoreOptions, StoreOptions } from '@leastwise/storage/stores/store-options.ts'
 
 // Tests without a disk, and without waiting
-export {
-  checkStore,
-  createManualClock,
-  type ManualClock,
-  memoryStore,
-  type BlockEvent,
-  type Store,
-} from '@leastwise/base/node'
+export { checkStore } from '@leastwise/storage/stores/check-store.ts'
+export { createManualClock, type ManualClock } from '@leastwise/base/node/manual-clock.ts'
+export { memoryStore, type Store } from '@leastwise/storage/stores/store.ts'
+export type { BlockEvent } from '@leastwise/storage/block/block-events.ts'

@@ -1,20 +1,15 @@
 // The exports of `leastwise/stores`.
+
+export { moveBlocks } from '@leastwise/server/move-blocks.ts'
+export type { MoveBlocksOptions } from '@leastwise/storage/move/move-options.ts'
+export type { MongoHandle, RedisHandle, SqlHandle, SqliteHandle } from '@leastwise/storage/stores/database-handles.ts'
 export {
-  type MongoHandle,
-  type MoveBlocksOptions,
-  memoryStore,
   mongoStore,
   mysqlStore,
   postgresStore,
-  type ReadyStore,
-  type RedisHandle,
   redisStore,
-  type SqlHandle,
-  type SqliteHandle,
-  type SqlStoreOptions,
-  type Store,
-  type StoreOptions,
   sqliteStore,
-  storeTables,
-} from '@leastwise/base/node'
-export { moveBlocks } from './move-blocks.ts'
+} from '@leastwise/storage/stores/ready-stores.ts'
+export { memoryStore, type Store } from '@leastwise/storage/stores/store.ts'
+export type { ReadyStore, SqlStoreOptions, StoreOptions } from '@leastwise/storage/stores/store-options.ts'
+export { storeTables } from '@leastwise/storage/stores/store-tables.ts'

@@ -7,23 +7,27 @@ export type {
   JoinTokens,
   JoinTokensOptions,
   OpenJoinTokensOptions,
-} from './join-token-types.ts'
-export { openJoinTokens } from './open-join-tokens.ts'
+} from '@leastwise/server/tokens/join-token-types.ts'
+export { openJoinTokens } from '@leastwise/server/open-join-tokens.ts'
 
 // Unlock keys and ports
-export {
-  generateUnlockKey,
-  memoryStore,
-  type BlockEvent,
-  type Store,
-  systemDigest,
-  systemRandom,
-} from '@leastwise/base/node'
+export { generateUnlockKey } from '@leastwise/base/node/unlock-key.ts'
+export { memoryStore, type Store } from '@leastwise/storage/stores/store.ts'
+export type { BlockEvent } from '@leastwise/storage/block/block-events.ts'
+export { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
 
 // Stores in your database
-export { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore, storeTables } from '@leastwise/base/node'
-export type { MongoHandle, RedisHandle, SqlHandle, SqliteHandle } from '@leastwise/base/node'
-export type { ReadyStore, SqlStoreOptions, StoreOptions } from '@leastwise/base/node'
+export {
+  mongoStore,
+  mysqlStore,
+  postgresStore,
+  redisStore,
+  sqliteStore,
+} from '@leastwise/storage/stores/ready-stores.ts'
+export { storeTables } from '@leastwise/storage/stores/store-tables.ts'
+export type { MongoHandle, RedisHandle, SqlHandle, SqliteHandle } from '@leastwise/storage/stores/database-handles.ts'
+export type { ReadyStore, SqlStoreOptions, StoreOptions } from '@leastwise/storage/stores/store-options.ts'
 
 // Tests without a disk, and without waiting
-export { checkStore, createManualClock, type ManualClock } from '@leastwise/base/node'
+export { checkStore } from '@leastwise/storage/stores/check-store.ts'
+export { createManualClock, type ManualClock } from '@leastwise/base/node/manual-clock.ts'

@@ -11,25 +11,25 @@ import {
   readOptions,
   STRING_OR_BYTES,
 } from '@leastwise/base'
-import { BLOCK_OPTIONS, openBlock, type WithStorage } from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
-import type { Ca } from '../ca/ca-types.ts'
-import { linkOf } from '../ca/read-ca-link.ts'
-import { openIdentityFile } from '../identity/identity-file.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { Ca } from '@leastwise/server/ca/ca-types.ts'
+import { linkOf } from '@leastwise/server/ca/read-ca-link.ts'
+import { BLOCK_OPTIONS, openBlock, type WithStorage } from '@leastwise/storage/block/open-block.ts'
+import { openIdentityFile } from './identity/identity-file.ts'
 import type {
   CaIdentityOptions,
   JoiningIdentityOptions,
   OpenIdentity,
   UrlIdentityOptions,
-} from '../identity/identity-types.ts'
-import { isBundleGiven } from '../identity/trust-bundle-source.ts'
-import { openServerList } from '../protocol/server-list.ts'
-import { routeOfHost } from './join-route.ts'
-import { openAtUrl } from './open-at-url.ts'
-import { openByJoin, warnIfEvicted } from './open-by-join.ts'
-import { openWithCa } from './open-with-ca.ts'
-import { listenersIn } from './running-identity.ts'
-import { HOST_TRANSPORT } from './upstream.ts'
+} from './identity/identity-types.ts'
+import { isBundleGiven } from './identity/trust-bundle-source.ts'
+import { routeOfHost } from './opening/join-route.ts'
+import { openAtUrl } from './opening/open-at-url.ts'
+import { openByJoin, warnIfEvicted } from './opening/open-by-join.ts'
+import { openWithCa } from './opening/open-with-ca.ts'
+import { listenersIn } from './opening/running-identity.ts'
+import { HOST_TRANSPORT } from './opening/upstream.ts'
+import { openServerList } from './protocol/server-list.ts'
 
 const SHARED_OPTIONS = { ...BLOCK_OPTIONS, onRenewed: optional(FUNCTION), onRenewalFailed: optional(FUNCTION) }
 const CA_OPTIONS: Rules<WithStorage<CaIdentityOptions>> = { ...SHARED_OPTIONS, ca: OBJECT }

@@ -2,7 +2,7 @@
 // certificate or a login inside its own object. This file lets our copy follow such a renewal.
 
 import { X509Certificate } from 'node:crypto'
-import { copySettings } from '../copies/copy-argument.ts'
+import { copySettings } from '@leastwise/base/copies/copy-argument.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 

@@ -2,7 +2,7 @@
 // are imported on demand, so that `leastwise/stores` stays small.
 
 import { copyWithKeys } from '@leastwise/base'
-import type { MoveBlocksOptions } from '@leastwise/base/node'
+import type { MoveBlocksOptions } from '@leastwise/storage/move/move-options.ts'
 
 /**
  * Moves the CA, the join tokens and the secrets into an empty directory or store. The source keeps its encrypted data,
@@ -30,7 +30,7 @@ export async function moveBlocks(options: MoveBlocksOptions): Promise<void> {
   const [ownOptions, wipe] = copyWithKeys(options)
   try {
     const { runMove } = await import('@leastwise/base/node/move')
-    const { IdentityError } = await import('../../internal.ts')
+    const { IdentityError } = await import('../../../packages/identity/src/internal.ts')
     await runMove(ownOptions, IdentityError)
   } finally {
     wipe()

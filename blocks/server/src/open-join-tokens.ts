@@ -16,33 +16,30 @@ import {
   STRING,
   STRING_OR_BYTES,
 } from '@leastwise/base'
-import {
-  BLOCK_OPTIONS,
-  type Block,
-  type EventFacts,
-  LINK_VERSION,
-  type OpenTokens,
-  openBlock,
-  registerOpenTokens,
-  systemDigest,
-  systemRandom,
-  TOKENS_LINK,
-  type TokensLink,
-} from '@leastwise/base/node'
-import { TokenError } from '../errors.ts'
-import { createId } from '../id.ts'
-import { type MintKind, prepareToken, TOKEN_TERMS } from '../registry/mint-join-token.ts'
-import { hashOfToken } from '../registry/redeem-join-token.ts'
-import { tokenRegistry } from '../registry/registry.ts'
-import { definedFields, listTokens } from '../registry/state.ts'
-import { hashOfBundle, readBundle } from '../trust-digest.ts'
-import { identifyRequest } from './identify-request.ts'
-import type { CreatedJoinToken, JoinTokenOptions, JoinTokens, OpenJoinTokensOptions } from './join-token-types.ts'
-import { checkTokenRoots, createRootsTest } from './older-data.ts'
-import { decidePrune } from './prune-tokens.ts'
-import { createTokenQueries } from './token-queries.ts'
-import { commitDecision, openTokenStorage, type TokenStorage } from './token-storage.ts'
-import { decideUse, grantOfUse } from './token-use.ts'
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
+import type { EventFacts } from '@leastwise/storage/block/block-events.ts'
+import { LINK_VERSION, TOKENS_LINK, type TokensLink } from '@leastwise/storage/block/block-links.ts'
+import { BLOCK_OPTIONS, type Block, openBlock } from '@leastwise/storage/block/open-block.ts'
+import { TokenError } from '@leastwise/tokens/errors.ts'
+import { createId } from '@leastwise/tokens/id.ts'
+import { type MintKind, prepareToken, TOKEN_TERMS } from '@leastwise/tokens/registry/mint-join-token.ts'
+import { hashOfToken } from '@leastwise/tokens/registry/redeem-join-token.ts'
+import { tokenRegistry } from '@leastwise/tokens/registry/registry.ts'
+import { definedFields, listTokens } from '@leastwise/tokens/registry/state.ts'
+import { hashOfBundle, readBundle } from '@leastwise/tokens/trust-digest.ts'
+import { type OpenTokens, registerOpenTokens } from './protocol/open-tokens.ts'
+import { identifyRequest } from './tokens/identify-request.ts'
+import type {
+  CreatedJoinToken,
+  JoinTokenOptions,
+  JoinTokens,
+  OpenJoinTokensOptions,
+} from './tokens/join-token-types.ts'
+import { checkTokenRoots, createRootsTest } from './tokens/older-data.ts'
+import { decidePrune } from './tokens/prune-tokens.ts'
+import { createTokenQueries } from './tokens/token-queries.ts'
+import { commitDecision, openTokenStorage, type TokenStorage } from './tokens/token-storage.ts'
+import { decideUse, grantOfUse } from './tokens/token-use.ts'
 
 // `readBundle` checks the trust bundle.
 const OPEN_OPTIONS: Rules<OpenJoinTokensOptions> = /* @__PURE__ */ (() => ({

@@ -1,14 +1,14 @@
 // The entry of a worker. It checks the options, and connects the loop that polls the server with the tasks that run.
 
 import { saysEvicted } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
-import { createDrain } from './drain.ts'
-import { reserveIdentity } from './one-receiver.ts'
-import { pollUntilStopped } from './poll-loop.ts'
-import { readIdentityLink } from './read-identity-link.ts'
-import { type ReceiveOptions, readReceiveOptions } from './receive-options.ts'
-import { createReporter, type Reporter } from './reporter.ts'
-import { createWorkerTasks, holdWorkerRoot } from './worker-tasks.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { createDrain } from './tasks/drain.ts'
+import { reserveIdentity } from './tasks/one-receiver.ts'
+import { pollUntilStopped } from './tasks/poll-loop.ts'
+import { readIdentityLink } from './tasks/read-identity-link.ts'
+import { type ReceiveOptions, readReceiveOptions } from './tasks/receive-options.ts'
+import { createReporter, type Reporter } from './tasks/reporter.ts'
+import { createWorkerTasks, holdWorkerRoot } from './tasks/worker-tasks.ts'
 
 /**
  * Runs a worker. For each task that the server grants to this node, it writes the task's secrets to files in memory (a

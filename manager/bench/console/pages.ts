@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Effort, QUICK, summarize } from '@leastwise/bench/harness'
 import type { Area, ValueRow } from '@leastwise/bench/row'
-import { type Manager, openManager } from '@leastwise/cluster'
-import { connectManager } from '@leastwise/cluster/operator'
-import { type ConsoleManager, createConsole } from '@leastwise/console'
+import { type Manager, openManager } from 'leastwise'
+import { type ConsoleManager, createConsole } from 'leastwise/console'
+import { connectManager } from 'leastwise/operator'
 import { type Nodes, startNodes } from '../scale/nodes.ts'
 
 const NODES = Number(process.env['BENCH_NODES'] ?? 10_000)

@@ -1,4 +1,4 @@
-import { openManager } from '@leastwise/cluster'
+import { openManager } from 'leastwise'
 
 // A whole manager in a process of its own, for `tasks.ts`. It prints its address.
 

@@ -11,11 +11,11 @@ import { openConnection, postOf } from '@leastwise/bench/http-load'
 import { REQUESTS, turns } from '@leastwise/bench/identity/fixture'
 import { cpuMs } from '@leastwise/bench/process-use'
 import type { Area } from '@leastwise/bench/row'
-import { connectManager } from '@leastwise/cluster/operator'
-import { type Csr, createCsr } from '@leastwise/identity'
-import { createNodeKey, systemClock, systemRandom } from '@leastwise/identity/node'
-import type { AskForTaskIdentity, Worker } from '@leastwise/swarm'
-import { joinCluster, runAgent } from '@leastwise/swarm/node'
+import { type Csr, createCsr } from 'leastwise/identity'
+import { createNodeKey, systemClock, systemRandom } from 'leastwise/identity/node'
+import { connectManager } from 'leastwise/operator'
+import type { AskForTaskIdentity, Worker } from 'leastwise/swarm'
+import { joinCluster, runAgent } from 'leastwise/swarm/node'
 
 // Both servers verify a request for a P-256 key, authorize the caller, and sign a certificate with a SPIFFE ID. The
 // manager is asked over mutual TLS. Vault is asked without TLS, and stores no certificate, which is its cheapest way.

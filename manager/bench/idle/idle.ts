@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { QUICK, summarize } from '@leastwise/bench/harness'
 import { cpuMs, sharedMemoryKb } from '@leastwise/bench/process-use'
 import type { Area, Row, ValueRow } from '@leastwise/bench/row'
-import { openManager } from '@leastwise/cluster'
+import { openManager } from 'leastwise'
 import type { Opening } from './service.ts'
 
 const SERVICES = 5

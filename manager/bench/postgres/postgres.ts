@@ -5,10 +5,10 @@ import { diskDirectory } from '@leastwise/bench/disk-directory'
 import { type Contestant, type Effort, race } from '@leastwise/bench/harness'
 import { type Servers, startServers } from '@leastwise/bench/postgres/servers'
 import { type Area, type Row, ratioRow } from '@leastwise/bench/row'
-import { createUnlockKey, type Manager, type ManagerOptions, openManager } from '@leastwise/cluster'
-import { etcdLog } from '@leastwise/cluster/etcd'
-import { postgresLog } from '@leastwise/cluster/postgres'
-import { allowClearText } from '@leastwise/raftlog-etcd/node'
+import { createUnlockKey, type Manager, type ManagerOptions, openManager } from 'leastwise'
+import { etcdLog } from 'leastwise/etcd'
+import { postgresLog } from 'leastwise/postgres'
+import { allowClearText } from 'leastwise/raftlog-etcd/node'
 
 const counter = {
   initial: 0,

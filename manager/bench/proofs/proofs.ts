@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { diskDirectory } from '@leastwise/bench/disk-directory'
 import { type Effort, rotated, summarize } from '@leastwise/bench/harness'
 import type { Area, Row } from '@leastwise/bench/row'
-import { type Node, openManager, openNode, type RequestVerifier } from '@leastwise/cluster'
+import { type Node, openManager, openNode, type RequestVerifier } from 'leastwise'
 import { measureRequestCost } from './request-cost.ts'
 
 const ORIGIN = 'https://app.example'

@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { type Effort, rotated, summarize } from '@leastwise/bench/harness'
 import type { Row } from '@leastwise/bench/row'
-import { openManager } from '@leastwise/cluster'
 import { importJWK, jwtVerify } from 'jose'
+import { openManager } from 'leastwise'
 
 const WAYS = ['Leastwise', 'signature', 'jose'] as const
 export type Way = (typeof WAYS)[number]

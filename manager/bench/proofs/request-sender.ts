@@ -1,8 +1,8 @@
 // The agent of `request-cost.ts`. For each message it sends requests in one way, and answers with its processor time.
 import { KeyObject, randomUUID, sign } from 'node:crypto'
 import { on } from 'node:events'
-import { openAgent } from '@leastwise/cluster/agent'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
+import { openAgent } from 'leastwise/agent'
 import type { Way } from './request-cost.ts'
 
 const CALLERS = 16

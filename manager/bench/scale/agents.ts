@@ -1,8 +1,8 @@
 import type { ClientHttp2Session } from 'node:http2'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createSecureContext, type SecureContext } from 'node:tls'
-import { createCsr } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
+import { createCsr } from 'leastwise/identity'
+import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
 import { call, dial, field, fieldsOf, numberIn } from './wire.ts'
 
 /** What the bench asks of its nodes, in this order. */

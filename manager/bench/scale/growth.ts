@@ -1,7 +1,7 @@
 import { QUICK, rotated, type Standing } from '@leastwise/bench/harness'
 import { cpuMs, memoryKb } from '@leastwise/bench/process-use'
 import { type Area, type Row, ratioRow } from '@leastwise/bench/row'
-import { callManager, listFromManager } from '@leastwise/cluster/operator'
+import { callManager, listFromManager } from 'leastwise/operator'
 import { type OurManager, startOurs } from './managers.ts'
 import { type Nodes, startNodes } from './nodes.ts'
 

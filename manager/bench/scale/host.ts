@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openManager } from '@leastwise/cluster'
+import { openManager } from 'leastwise'
 
 /** What the bench tells this program: where to keep its state, and how many nodes there are once they are all connected. */
 export type HostWish = HostSetup | { readonly connected: true }

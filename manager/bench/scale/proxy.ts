@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { freePort } from '@leastwise/bench/free-port'
 import { QUICK } from '@leastwise/bench/harness'
 import type { Area, ValueRow } from '@leastwise/bench/row'
-import { openManager } from '@leastwise/cluster'
+import { openManager } from 'leastwise'
 import { startNodes } from './nodes.ts'
 
 const NGINX_START_MS = 500

@@ -7,8 +7,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { rotated, type Standing, summarize } from '@leastwise/bench/harness'
 import type { Area, ValueRow } from '@leastwise/bench/row'
 import { ratioRow } from '@leastwise/bench/row'
-import { openManager } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import { openManager } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 
 /** Beside those that change. */
 const [FEW, MANY] = [0, 10_000]

@@ -8,8 +8,8 @@ import { setTimeout } from 'node:timers/promises'
 import { type Standing, summarize } from '@leastwise/bench/harness'
 import { cpuMs } from '@leastwise/bench/process-use'
 import { type Area, ratioRow, type ValueRow } from '@leastwise/bench/row'
-import { openTmpfsMount } from '@leastwise/secrets/node/internal'
-import { Secret, type SecretFile } from '@leastwise/secrets/parts'
+import { openTmpfsMount } from '@leastwise/secrets/node/tmpfs/tmpfs-mount.ts'
+import { Secret, type SecretFile } from 'leastwise/secrets/parts'
 import { memory, updates } from './cluster.ts'
 
 const FILES = 1000

@@ -1,4 +1,4 @@
-import { openNode } from '@leastwise/cluster'
+import { openNode } from 'leastwise'
 
 /** A worker in a process of its own. To each message it answers how many bytes its buffers have. */
 const [address = '', token = '', directory = ''] = process.argv.slice(2)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { diskDirectory } from '@leastwise/bench/disk-directory'
 import { type Contestant, type Effort, race, summarize } from '@leastwise/bench/harness'
 import { type Area, type Row, ratioRow } from '@leastwise/bench/row'
-import { type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
+import { type Manager, type Node, openManager, openNode } from 'leastwise'
 
 const COPIES_PER_NODE = 3
 const NODES = 3

@@ -3,8 +3,8 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePort } from '@leastwise/bench/free-port'
-import { createUnlockKey, type Manager, openManager, type Store } from '@leastwise/cluster'
-import { type Agent, openAgent } from '@leastwise/cluster/agent'
+import { createUnlockKey, type Manager, openManager, type Store } from 'leastwise'
+import { type Agent, openAgent } from 'leastwise/agent'
 
 export const AGENTS = 20
 /** These agents are neither evicted nor opened again, so what grows in one agent's life shows. */

@@ -5,9 +5,9 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { retainedBytes } from '@leastwise/bench/process-use'
 import { type Row, valueRow } from '@leastwise/bench/row'
-import { emptyEvictionSet, withEvictions, withoutEnded } from '@leastwise/identity/internal'
-import { systemDigest } from '@leastwise/identity/node'
-import { decodeEvictionView, type Eviction, type EvictionSet, parseClusterId } from '@leastwise/identity/parts'
+import { emptyEvictionSet, withEvictions, withoutEnded } from '@leastwise/membership/eviction/eviction-set.ts'
+import { systemDigest } from 'leastwise/identity/node'
+import { decodeEvictionView, type Eviction, type EvictionSet, parseClusterId } from 'leastwise/identity/parts'
 
 const ENTRY_BYTES = 12
 /** V8 needs about 220 bytes around the entries of a bucket, and a set has at most 4,096 buckets. */

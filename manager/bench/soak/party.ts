@@ -11,10 +11,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type SecureContext } from 'node:tls'
 import { createKeys } from '@leastwise/bench/mtls/client'
 import { POLL_MS } from '@leastwise/bench/mtls/side'
-import { createUnlockKey, type Manager, openManager, openNode } from '@leastwise/cluster'
-import { createManualClock, memoryStore, type OpenIdentity, openCa, openIdentity } from '@leastwise/identity/node'
-import { type OpenSecrets, openSecrets, receiveSecrets } from '@leastwise/secrets/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+import { createUnlockKey, type Manager, openManager, openNode } from 'leastwise'
+import { createManualClock, memoryStore, type OpenIdentity, openCa, openIdentity } from 'leastwise/identity/node'
+import { type OpenSecrets, openSecrets, receiveSecrets } from 'leastwise/secrets/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 
 const [directory = '', addon = ''] = process.argv.slice(2)
 const [host, unlockKey, events] = ['127.0.0.1', createUnlockKey(), new EventEmitter()]

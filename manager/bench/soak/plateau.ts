@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { runDirectory } from '@leastwise/bench/mtls/side'
 import { retainedBytes } from '@leastwise/bench/process-use'
 import { type Area, valueRow } from '@leastwise/bench/row'
-import { createManualClock, openCa, openIdentity } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { createManualClock, openCa, openIdentity } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 
 const LIFETIME_MS = 10 * 3_600_000
 /** At this pace, each renewal evicts a valid certificate. */

@@ -4,9 +4,9 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { diskDirectory } from '@leastwise/bench/disk-directory'
 import { summarize } from '@leastwise/bench/harness'
 import type { Area, Row } from '@leastwise/bench/row'
-import { createUnlockKey, type Manager, openManager, type Store } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
-import { memoryStore } from '@leastwise/identity/node'
+import { createUnlockKey, type Manager, openManager, type Store } from 'leastwise'
+import { openAgent } from 'leastwise/agent'
+import { memoryStore } from 'leastwise/identity/node'
 
 const ROUNDS = 7
 const QUIET_MS = 60_000

@@ -7,9 +7,9 @@ import { diskDirectory } from '@leastwise/bench/disk-directory'
 import { freePort } from '@leastwise/bench/free-port'
 import { summarize } from '@leastwise/bench/harness'
 import type { Area, Row } from '@leastwise/bench/row'
-import { createUnlockKey, openManager, type Store } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
-import { memoryStore } from '@leastwise/identity/node'
+import { createUnlockKey, openManager, type Store } from 'leastwise'
+import { openAgent } from 'leastwise/agent'
+import { memoryStore } from 'leastwise/identity/node'
 import { startNodes } from '../scale/nodes.ts'
 
 const ROUNDS = 5

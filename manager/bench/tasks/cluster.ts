@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { type Manager, openManager } from '@leastwise/cluster'
+import { type Manager, openManager } from 'leastwise'
 
 /** The value of the secret `key`. A task's result is its number plus the length of this value. */
 export const SECRET_VALUE = 'amber'

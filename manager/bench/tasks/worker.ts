@@ -7,7 +7,7 @@ import { SECRET_VALUE } from './cluster.ts'
 const [kind, path = '', address = '', token = ''] = process.argv.slice(2)
 
 async function startNode() {
-  const { openNode } = await import('@leastwise/cluster')
+  const { openNode } = await import('leastwise')
   const node = await openNode({ directory: path, managers: [address], token })
   node.run((task) => ({ message: String(Number(task.spec) + task.secret('key').length) }))
   node.run('follow', async (task) => {

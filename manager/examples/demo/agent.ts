@@ -1,7 +1,7 @@
 // A worker as a program that embeds an agent. It needs no tmpfs, because its tasks are functions that get values.
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { openAgent } from '@leastwise/cluster/agent'
+import { openAgent } from 'leastwise/agent'
 import { PATIENCE_MS } from './wait-until.ts'
 
 const announce = (event: object): void => void process.stdout.write(`${JSON.stringify({ at: Date.now(), ...event })}\n`)

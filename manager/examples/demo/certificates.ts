@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
-import { loadCredentials } from '@leastwise/cluster'
-import { parseAddress } from '@leastwise/cluster/operator'
-import { openKeyFile } from '@leastwise/identity/node/parts'
+import { loadCredentials } from 'leastwise'
+import { openKeyFile } from 'leastwise/identity/node/parts'
+import { parseAddress } from 'leastwise/operator'
 import type { Scene } from './scene.ts'
 
 const pemOf = (der: Uint8Array): string =>

@@ -1,7 +1,7 @@
 import { get } from 'node:https'
 import { connect, type TLSSocket } from 'node:tls'
-import { clientContextOptions } from '@leastwise/identity/node/parts'
-import type { NodeCredentials } from '@leastwise/swarm'
+import { clientContextOptions } from 'leastwise/identity/node/parts'
+import type { NodeCredentials } from 'leastwise/swarm'
 
 /** A connection of one worker to the service of another: no manager is in between. */
 export interface DirectConnection {

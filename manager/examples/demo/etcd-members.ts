@@ -10,7 +10,7 @@ import {
   openAuthority,
   parseClusterId,
   parseNodeId,
-} from '@leastwise/identity'
+} from 'leastwise/identity'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -18,10 +18,10 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
-import { createRoot } from '@leastwise/identity/x509'
-import { etcdClient } from '@leastwise/raftlog-etcd/node'
-import { createId } from '@leastwise/tokens'
+} from 'leastwise/identity/node'
+import { createRoot } from 'leastwise/identity/x509'
+import { etcdClient } from 'leastwise/raftlog-etcd/node'
+import { createId } from 'leastwise/tokens'
 import { waitUntil } from './wait-until.ts'
 
 /** Three members of etcd on loopback, with TLS and client certificates. */

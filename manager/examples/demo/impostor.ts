@@ -1,6 +1,6 @@
 import { createSecureServer, type Http2SecureServer, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
-import { createCsr, issueCertificate, openAuthority, parseClusterId, parseNodeId } from '@leastwise/identity'
+import { createCsr, issueCertificate, openAuthority, parseClusterId, parseNodeId } from 'leastwise/identity'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -10,9 +10,9 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
-import { createRoot } from '@leastwise/identity/x509'
-import { createId } from '@leastwise/tokens'
+} from 'leastwise/identity/node/parts'
+import { createRoot } from 'leastwise/identity/x509'
+import { createId } from 'leastwise/tokens'
 
 /** A whole cluster of its own: root, and one node's certificate under it. */
 export interface OtherCluster {

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util'
-import { keepDebuggerShut } from '@leastwise/cluster'
+import { keepDebuggerShut } from 'leastwise'
 import { keepCertificates } from './certificates.ts'
 import { openCluster } from './cluster.ts'
 import { hasEtcd } from './etcd-members.ts'

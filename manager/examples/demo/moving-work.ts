@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { NodeAnswer, ServiceDetails } from '@leastwise/cluster/operator'
+import type { NodeAnswer, ServiceDetails } from 'leastwise/operator'
 import type { Scene } from './scene.ts'
 import { createSecret } from './step-4-deliver.ts'
 import { LOOK_AND_STAY, type TaskReport } from './task-script.ts'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { callManager, type TaskAnswer } from '@leastwise/cluster/operator'
+import { callManager, type TaskAnswer } from 'leastwise/operator'
 import { memoryHolds } from './process-memory.ts'
 import { operate } from './processes.ts'
 import type { Scene } from './scene.ts'

@@ -1,6 +1,6 @@
 // What the demo shows on a machine that cannot give secret files to a program. Worker 3 runs `agent.ts` there.
 import { createHash } from 'node:crypto'
-import type { TaskAnswer } from '@leastwise/cluster/operator'
+import type { TaskAnswer } from 'leastwise/operator'
 import type { DemoWorker } from './cluster.ts'
 import { type Scene, workerAt } from './scene.ts'
 import { checkUnassigned, createSecret, waitForEnd } from './step-4-deliver.ts'

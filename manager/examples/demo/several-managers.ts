@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { NodeAnswer } from '@leastwise/cluster/operator'
+import type { NodeAnswer } from 'leastwise/operator'
 import type { DemoManager } from './cluster.ts'
 import { type Scene, workerAt } from './scene.ts'
 import { createSecret, startLooking } from './step-4-deliver.ts'

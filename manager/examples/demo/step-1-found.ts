@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import type { CaAnswer } from '@leastwise/cluster/operator'
-import { parseJoinToken } from '@leastwise/tokens'
+import type { CaAnswer } from 'leastwise/operator'
+import { parseJoinToken } from 'leastwise/tokens'
 import type { Scene } from './scene.ts'
 
 /** The CA is made; fingerprint, cluster id, both tokens. */

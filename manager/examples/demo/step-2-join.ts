@@ -1,5 +1,5 @@
-import type { NodeAnswer } from '@leastwise/cluster/operator'
-import { formatDuration } from '@leastwise/cluster/operator'
+import type { NodeAnswer } from 'leastwise/operator'
+import { formatDuration } from 'leastwise/operator'
 import type { Scene } from './scene.ts'
 import { findMissing } from './secret-values.ts'
 import { comesTrue } from './wait-until.ts'

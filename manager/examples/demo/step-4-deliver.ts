@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { callManager, type SecretAnswer, type TaskAnswer } from '@leastwise/cluster/operator'
+import { callManager, type SecretAnswer, type TaskAnswer } from 'leastwise/operator'
 import { memoryHolds } from './process-memory.ts'
 import { type Scene, workerAt } from './scene.ts'
 import { LOOK_AND_STAY, type TaskReport } from './task-script.ts'

@@ -1,4 +1,4 @@
-import type { NodeAnswer } from '@leastwise/cluster/operator'
+import type { NodeAnswer } from 'leastwise/operator'
 import type { Scene } from './scene.ts'
 import { waitUntil } from './wait-until.ts'
 

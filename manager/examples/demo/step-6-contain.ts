@@ -1,6 +1,6 @@
 import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { callManager, type TaskAnswer } from '@leastwise/cluster/operator'
+import { callManager, type TaskAnswer } from 'leastwise/operator'
 import { operate } from './processes.ts'
 import type { Scene } from './scene.ts'
 import { carrySealedSecret } from './sealed-secret.ts'

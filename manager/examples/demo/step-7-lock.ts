@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import type { AutolockAnswer, SecretAnswer } from '@leastwise/cluster/operator'
-import { callManager } from '@leastwise/cluster/operator'
-import { createUnlockKey, formatUnlockKey } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
+import type { AutolockAnswer, SecretAnswer } from 'leastwise/operator'
+import { callManager } from 'leastwise/operator'
+import { createUnlockKey, formatUnlockKey } from 'leastwise/tokens'
+import { systemRandom } from 'leastwise/tokens/node'
 import type { Scene } from './scene.ts'
 import { waitUntil } from './wait-until.ts'
 

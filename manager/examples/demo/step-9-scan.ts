@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs'
-import type { TaskAnswer } from '@leastwise/cluster/operator'
 import { scanDirectories } from '@leastwise/examples/sdk-demo/byte-scan'
+import type { TaskAnswer } from 'leastwise/operator'
 import { type Scene, workerAt } from './scene.ts'
 import { comesTrue } from './wait-until.ts'
 

@@ -1,12 +1,12 @@
-import { openAgent } from '@leastwise/cluster/agent'
-import { systemClock, systemDigest, systemRandom } from '@leastwise/identity/node'
-import { evictionBook } from '@leastwise/identity/parts'
+import { openAgent } from 'leastwise/agent'
+import { systemClock, systemDigest, systemRandom } from 'leastwise/identity/node'
+import { evictionBook } from 'leastwise/identity/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { createEvictionPublisher } from '../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
-import { bookWith, ofNode, signerOf } from '../../../test/identity/support/eviction-support.ts'
+import { bookWith, ofNode, signerOf } from '../../../test/blocks/membership/support/eviction-support.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
 import { until } from '../../../test/support/until.ts'
+import { createEvictionPublisher } from '../../packages/manager/src/nodes/eviction-publishing/eviction-publisher.ts'
 import { type RunningManager, startManager } from '../support/swarm-server.ts'
 
 const digestOf = ({ workerToken }: RunningManager): string => workerToken.split('-')[2]!

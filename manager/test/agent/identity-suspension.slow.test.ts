@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { openAgent } from '@leastwise/cluster/agent'
+import { openAgent } from 'leastwise/agent'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { until } from '../../../test/support/until.ts'
 import { openRunCluster } from '../cluster/support/run-support.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { type NodeEvent, openManager, type RuleJoinOptions } from '@leastwise/cluster'
-import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
+import { type NodeEvent, openManager, type RuleJoinOptions } from 'leastwise'
+import { createTestbed, type Testbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 import { jobClaims } from '../../../test/support/jwt-issuer.ts'
 import { machineClock } from '../../../test/support/machine-clock.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { openManager } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
+import { openManager } from 'leastwise'
+import { openAgent } from 'leastwise/agent'
 import { expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { until } from '../../../test/support/until.ts'

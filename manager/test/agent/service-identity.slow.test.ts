@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import type { ManagerEvent, NodeEvent } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
 import { createLocalJWKSet, decodeJwt, decodeProtectedHeader, jwtVerify } from 'jose'
+import type { ManagerEvent, NodeEvent } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { until } from '../../../test/support/until.ts'
 

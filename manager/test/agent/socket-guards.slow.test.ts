@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import type { RequestPeer } from '@leastwise/cluster/agent'
+import type { RequestPeer } from 'leastwise/agent'
 import type { Socket } from 'socket.io'
 import { io } from 'socket.io-client'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'

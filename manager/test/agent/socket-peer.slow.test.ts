@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import type { Manager } from '@leastwise/cluster'
+import type { Manager } from 'leastwise'
 import type { Socket } from 'socket.io'
 import { type Socket as Client, io } from 'socket.io-client'
 import { describe, expect, it, onTestFinished } from 'vitest'

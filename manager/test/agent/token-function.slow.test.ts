@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { openAgent } from '@leastwise/cluster/agent'
-import { createTestbed } from '@leastwise/cluster/testing'
+import { openAgent } from 'leastwise/agent'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 

@@ -1,10 +1,10 @@
-import * as identity from '@leastwise/identity/parts'
-import * as swarm from '@leastwise/swarm'
-import * as swarmNode from '@leastwise/swarm/node'
-import { systemRandom } from '@leastwise/tokens/node'
-import * as tokens from '@leastwise/tokens/parts'
+import * as identity from 'leastwise/identity/parts'
+import * as swarm from 'leastwise/swarm'
+import * as swarmNode from 'leastwise/swarm/node'
+import { systemRandom } from 'leastwise/tokens/node'
+import * as tokens from 'leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
-import { member } from '../../../packages/identity/src/membership/member-authorizer.ts'
+import { member } from '../../../blocks/membership/src/membership/member-authorizer.ts'
 import { inCluster } from '../../../packages/identity/src/verifying/authorizer.ts'
 import {
   leaksIn,

@@ -1,9 +1,9 @@
-import * as cluster from '@leastwise/cluster'
-import * as etcd from '@leastwise/cluster/etcd'
-import { acceptRolledBackLog } from '@leastwise/raftlog/parts'
-import { allowClearText } from '@leastwise/raftlog-etcd/node'
+import * as cluster from 'leastwise'
+import * as etcd from 'leastwise/etcd'
+import { acceptRolledBackLog } from 'leastwise/raftlog/parts'
+import { allowClearText } from 'leastwise/raftlog-etcd/node'
 import { describe, expect, it } from 'vitest'
-import { dangerouslyExposeManagerToTheInternet } from '../../../packages/identity/src/node/extras/bind-guard/bind-guard.ts'
+import { dangerouslyExposeManagerToTheInternet } from '../../packages/swarm/src/node/bind-guard/bind-guard.ts'
 
 describe('the package leastwise', () => {
   it('exports the symbol of an option beside the function that takes it', () => {

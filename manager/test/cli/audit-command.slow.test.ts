@@ -6,8 +6,8 @@ import {
   openManager,
   type ReceiptsCheck,
   verifyAudit,
-} from '@leastwise/cluster'
-import { connectManager, createIdentityFile } from '@leastwise/cluster/operator'
+} from 'leastwise'
+import { connectManager, createIdentityFile } from 'leastwise/operator'
 import { expect, it, onTestFinished } from 'vitest'
 import { readRecords, summarize } from '../cluster/support/audit-records.ts'
 import { Sandbox } from '../cluster/support/cluster-processes.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
-import { openManager } from '@leastwise/cluster'
+import { openManager } from 'leastwise'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'

@@ -3,7 +3,7 @@ import { chmodSync, chownSync, mkdirSync, readdirSync, statSync, symlinkSync } f
 import Module from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { openManager } from '@leastwise/cluster'
+import { openManager } from 'leastwise'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'

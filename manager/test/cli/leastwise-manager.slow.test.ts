@@ -1,4 +1,4 @@
-import { createUnlockKey } from '@leastwise/cluster'
+import { createUnlockKey } from 'leastwise'
 import { expect, it, vi } from 'vitest'
 import { Sandbox } from '../cluster/support/cluster-processes.ts'
 import { answerOf, operate } from '../cluster/support/operator-command.ts'

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openManager, openNode } from '@leastwise/cluster'
+import { openManager, openNode } from 'leastwise'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { operate } from '../cluster/support/operator-command.ts'

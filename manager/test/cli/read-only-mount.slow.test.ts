@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
-import { systemError } from '../../../packages/raftlog/src/node/disk/system-error.ts'
+import { systemError } from '../../../packages/raftlog/src/node/system-error.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 
 const COMMAND = fileURLToPath(new URL('../../packages/cluster/src/leastwise.js', import.meta.url))

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { createUnlockKey, openManager, restoreManager } from '@leastwise/cluster'
+import { createUnlockKey, openManager, restoreManager } from 'leastwise'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { sh, startCommand } from '../cluster/support/run-support.ts'

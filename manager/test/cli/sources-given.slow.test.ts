@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openManager } from '@leastwise/cluster'
+import { openManager } from 'leastwise'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { readSecretSourceFlags } from '../../packages/cli/src/flags/source-flags.ts'

@@ -15,7 +15,7 @@ import {
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { isRoot } from '../../../test/secrets/node/tmpfs-root.ts'
+import { isRoot } from '../../../test/packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { translateFileSystemError } from '../../packages/contract/src/system/data-directory.ts'

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Manager, type Node, openManager, openNode, type TaskLine } from '@leastwise/cluster'
+import { type Manager, type Node, openManager, openNode, type TaskLine } from 'leastwise'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { requires } from '../../../test/support/probes.ts'
 import { until } from '../../../test/support/until.ts'

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { withTrustCommands } from '../../packages/cli/src/trust-hints.ts'
 
-const SOURCES = join(import.meta.dirname, '../../../packages/trust/src')
+const SOURCES = join(import.meta.dirname, '../../../blocks/trust/src')
 const source = readdirSync(SOURCES, { recursive: true, encoding: 'utf8' })
   .flatMap((name) => (name.endsWith('.ts') ? readFileSync(join(SOURCES, name), 'utf8') : []))
   .join('\n')

@@ -1,10 +1,10 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { Manager } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
-import { createConsole } from '@leastwise/console'
 import { Hono } from 'hono'
+import type { Manager } from 'leastwise'
+import { createConsole } from 'leastwise/console'
+import { createTestbed } from 'leastwise/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { requires } from '../../../test/support/probes.ts'
 

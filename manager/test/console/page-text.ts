@@ -1,4 +1,4 @@
-import { type ConsoleManager, createConsole } from '@leastwise/console'
+import { type ConsoleManager, createConsole } from 'leastwise/console'
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', '#39': "'" }
 

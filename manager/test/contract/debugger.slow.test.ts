@@ -65,7 +65,7 @@ describe('the Node.js inspector', () => {
     expect(readdirSync(pictures)).toEqual([])
   })
 
-  it.each(['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.js'])(
+  it.each(['blocks/commands/bin/log.js', 'blocks/commands/bin/scan-leaks.js'])(
     '%s closes an inspector that NODE_OPTIONS has opened',
     async (command) => {
       const child = spawn(process.execPath, [resolve(import.meta.dirname, '../../..', command), '--help'], {

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { openManager, openNode } from '@leastwise/cluster'
+import { openManager, openNode } from 'leastwise'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { openWithRuntimeChecks } from '../../packages/contract/src/system/runtime.ts'

@@ -1,4 +1,4 @@
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/parts'
+import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { watchBuffers } from '../../../test/support/watched-buffers.ts'
 import { formatPrivateKey, parsePrivateKeyFile } from '../../packages/contract/src/system/private-key.ts'

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { openManager } from '@leastwise/cluster'
+import { openManager } from 'leastwise'
 import { io } from 'socket.io-client'
 import { expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'

@@ -1,10 +1,10 @@
 // Calls of leastwise that change data or rights, from the manager's warnings and from blocks that no page test runs.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
+import { createUnlockKey, openManager } from 'leastwise'
+import { openAgent } from 'leastwise/agent'
 import { expect, it } from 'vitest'
-import { closedAtEnd } from '../../../test/identity/blocks/support.ts'
+import { closedAtEnd } from '../../../test/blocks/machine/support.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { formatWarning } from '../../packages/cli/src/commands/overview-command.ts'
 import { operate } from '../cluster/support/operator-command.ts'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { nodeCipherSuite } from '@leastwise/raftlog/node/parts'
+import { nodeCipherSuite } from 'leastwise/raftlog/node/parts'
 import { expect, it } from 'vitest'
 import { generateUnlockKey } from '../../../packages/base/src/node/unlock-key.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'

@@ -1,6 +1,6 @@
 // The rules have fixed keys, which get no mistakes. So no manager asks an issuer for its keys.
-import type { NewJoinRule } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { NewJoinRule } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { decision } from '../../../test/mistakes/support/decision.ts'
 import { podClaims } from '../../../test/support/jwt-issuer.ts'
 import { BASE, BUILDS, clusterWith } from '../cluster/support/join-rule-rig.ts'

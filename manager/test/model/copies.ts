@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import type { HandledTask, TaskHandler } from '@leastwise/cluster'
+import type { HandledTask, TaskHandler } from 'leastwise'
 import type { CopySpec, Zone } from './model.ts'
 
 /** A copy of this version fails at its start. */

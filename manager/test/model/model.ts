@@ -1,4 +1,4 @@
-import type { Node } from '@leastwise/cluster'
+import type { Node } from 'leastwise'
 
 /** Every value of a secret contains this string, so one search finds any of them. */
 export const MARK = 's3cr3t'

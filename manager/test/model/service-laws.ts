@@ -1,4 +1,4 @@
-import type { Manager } from '@leastwise/cluster'
+import type { Manager } from 'leastwise'
 import { expect } from 'vitest'
 import { NEWER_COPY_HANDLER } from '../../packages/manager/src/services/newer-copies.ts'
 import { valueAt } from './expected-value.ts'

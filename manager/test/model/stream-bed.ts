@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { type Duplex, duplexPair } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Manager, type Node, openManager } from '@leastwise/cluster'
-import { type Agent, type AgentOptions, openAgent } from '@leastwise/cluster/agent'
+import { type Manager, type Node, openManager } from 'leastwise'
+import { type Agent, type AgentOptions, openAgent } from 'leastwise/agent'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import type { Bed } from './system.ts'
 

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Manager, Node } from '@leastwise/cluster'
-import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
+import type { Manager, Node } from 'leastwise'
+import { createTestbed, type Testbed } from 'leastwise/testing'
 import { type CopyRun, copyOf } from './copies.ts'
 import { MACHINES, type Machine, ZONES } from './model.ts'
 import { type Run, workOf } from './work.ts'

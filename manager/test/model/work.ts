@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { HandledTask, TaskHandler } from '@leastwise/cluster'
+import type { HandledTask, TaskHandler } from 'leastwise'
 import { MARK, SECRETS, type SecretName, type TaskEnd } from './model.ts'
 
 /** The ways in which a function ends, and the end that the manager has to show for each. */

@@ -12,10 +12,10 @@ import {
   type OpenIdentity,
   openCa,
   openIdentity,
-} from '@leastwise/identity/node'
-import { openSecrets, receiveSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
-import { ask } from '../../../test/identity/blocks/support.ts'
+} from 'leastwise/identity/node'
+import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
+import { ask } from '../../../test/blocks/machine/support.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { createTasks, DAY, LIFETIME_MS, type Needs, type Side, TEMPORARY, type Worker } from './side.ts'
 

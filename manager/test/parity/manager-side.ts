@@ -1,8 +1,8 @@
 // The manager and its agents: in a testbed, or on loopback for a scenario that needs their files.
 import { join } from 'node:path'
-import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { type Agent, type AgentOptions, openAgent } from '@leastwise/cluster/agent'
-import { createTestbed } from '@leastwise/cluster/testing'
+import { createUnlockKey, openManager } from 'leastwise'
+import { type Agent, type AgentOptions, openAgent } from 'leastwise/agent'
+import { createTestbed } from 'leastwise/testing'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { createTasks, eventually, LIFETIME_MS, type Needs, type Side, TEMPORARY, type Worker } from './side.ts'
 

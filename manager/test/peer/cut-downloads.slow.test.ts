@@ -1,10 +1,10 @@
 // After a cut without an error, undici returns a partial body as complete, and throws in an event handler.
 import { createServer } from 'node:tls'
-import { openManager, openNode } from '@leastwise/cluster'
+import { openManager, openNode } from 'leastwise'
 import * as undici from 'undici'
 import { describe, expect, it, vi } from 'vitest'
-import { download, H2, overHttp2, withoutLength } from '../../../test/identity/blocks/download-support.ts'
-import { closedAtEnd } from '../../../test/identity/blocks/support.ts'
+import { download, H2, overHttp2, withoutLength } from '../../../test/blocks/machine/download-support.ts'
+import { closedAtEnd } from '../../../test/blocks/machine/support.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 
 describe.each([

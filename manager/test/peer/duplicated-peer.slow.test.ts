@@ -1,6 +1,6 @@
 import { createServer, get } from 'node:https'
 import { text } from 'node:stream/consumers'
-import type { Agent } from '@leastwise/cluster/agent'
+import type { Agent } from 'leastwise/agent'
 import { expect, it } from 'vitest'
 import { openAgentFleet } from '../cluster/support/agent-fleet.ts'
 import { listenForTest, proveRequest, verdictOf } from '../cluster/support/proof-support.ts'

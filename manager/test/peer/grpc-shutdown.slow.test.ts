@@ -1,10 +1,10 @@
 import { once } from 'node:events'
 import * as grpc from '@grpc/grpc-js'
-import { openManager, openNode } from '@leastwise/cluster'
+import { openManager, openNode } from 'leastwise'
 import { expect, it, vi } from 'vitest'
-import { grpcShutdownContract, UNAVAILABLE } from '../../../test/identity/blocks/grpc-shutdown-contract.ts'
-import { addressOf, askGrpc, clientOn, serviceOf } from '../../../test/identity/blocks/grpc-support.ts'
-import { closedAtEnd } from '../../../test/identity/blocks/support.ts'
+import { grpcShutdownContract, UNAVAILABLE } from '../../../test/blocks/machine/grpc-shutdown-contract.ts'
+import { addressOf, askGrpc, clientOn, serviceOf } from '../../../test/blocks/machine/grpc-support.ts'
+import { closedAtEnd } from '../../../test/blocks/machine/support.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 
 async function withAgent(admit = (): boolean => true) {

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import type { Server } from 'node:tls'
-import { serverContextOptions } from '@leastwise/identity/node/parts'
+import { serverContextOptions } from 'leastwise/identity/node/parts'
 import { expect, it, vi } from 'vitest'
 import { testCluster } from '../../../test/support/test-authority.ts'
 import { serveIdentityEndpoint } from '../../packages/peer/src/tls/service.ts'

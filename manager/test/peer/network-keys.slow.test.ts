@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
-import type { NetworkKeys, Node } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { NetworkKeys, Node } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, vi } from 'vitest'
 import { until } from '../../../test/support/until.ts'
 import {

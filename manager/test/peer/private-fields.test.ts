@@ -6,8 +6,8 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { createServer, type SecureContextOptions, type TLSSocket } from 'node:tls'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { secureContextOptions } from '../../../packages/identity/src/node/tls/tls-options.ts'
-import { dial } from '../../../test/identity/support/tls-support.ts'
+import { secureContextOptions } from '../../../blocks/mtls/src/tls/tls-options.ts'
+import { dial } from '../../../test/blocks/mtls/support/tls-support.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
 import {
   checkEachRequest,

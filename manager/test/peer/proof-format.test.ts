@@ -1,6 +1,6 @@
 import { createPrivateKey, sign } from 'node:crypto'
-import { createNodeKey, exportPrivateKey, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { selfSignedRoot } from '@leastwise/identity/parts'
+import { createNodeKey, exportPrivateKey, systemRandom, systemVerifier } from 'leastwise/identity/node'
+import { selfSignedRoot } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { testCluster } from '../../../test/support/test-authority.ts'
 import {

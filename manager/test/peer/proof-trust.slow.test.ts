@@ -9,18 +9,18 @@ import {
 } from 'node:crypto'
 import { getEventListeners } from 'node:events'
 import { join } from 'node:path'
-import { loadCredentials, type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
-import { createPendingKey } from '@leastwise/identity/node/internal'
-import { openKeyFile, systemClock, systemDigest, systemVerifier } from '@leastwise/identity/node/parts'
+import { createPendingKey } from '@leastwise/mtls/key-file/next-key.ts'
+import { CompactSign, decodeJwt, decodeProtectedHeader, EmbeddedJWK, jwtVerify } from 'jose'
+import { loadCredentials, type Manager, type Node, openManager, openNode } from 'leastwise'
+import { openKeyFile, systemClock, systemDigest, systemVerifier } from 'leastwise/identity/node/parts'
 import {
   holdEvictions,
   IdentityError,
   parseClusterId,
   parseTrustBundle,
   verifyPeerSync,
-} from '@leastwise/identity/parts'
-import { CompactSign, decodeJwt, decodeProtectedHeader, EmbeddedJWK, jwtVerify } from 'jose'
+} from 'leastwise/identity/parts'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { until } from '../../../test/support/until.ts'

@@ -3,8 +3,8 @@ import { createServer, get, type IncomingMessage, type OutgoingHttpHeaders, type
 import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
-import type { Node, RequestVerifier } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { Node, RequestVerifier } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { listenForTest, ORIGIN, proveRequest, verdictOf } from '../cluster/support/proof-support.ts'
 

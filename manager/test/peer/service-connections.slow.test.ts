@@ -2,22 +2,22 @@
 
 import { createServer } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
-import type { Node } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { Node } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import * as undici from 'undici'
 import { afterAll, beforeAll, expect, vi } from 'vitest'
 import {
   describeEachConnection,
   isRefusedAsEvicted,
   type Parties,
-} from '../../../test/identity/support/each-connection.ts'
+} from '../../../test/blocks/mtls/support/each-connection.ts'
 import {
   type Client,
   withAgent,
   withFetch,
   withGrpc,
   withWebSocket,
-} from '../../../test/identity/support/tls-clients.ts'
+} from '../../../test/blocks/mtls/support/tls-clients.ts'
 
 const testbed = createTestbed()
 let manager: Awaited<ReturnType<typeof testbed.openManager>>

@@ -3,8 +3,8 @@ import { createSecureServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
-import type { Node, Peer, Refusal } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { Node, Peer, Refusal } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 const asIs = (bytes: Buffer): Buffer => bytes

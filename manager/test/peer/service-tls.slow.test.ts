@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect } from 'node:tls'
-import { type Node, openManager, openNode, type Peer, type Refusal } from '@leastwise/cluster'
+import { type Node, openManager, openNode, type Peer, type Refusal } from 'leastwise'
 import * as undici from 'undici'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { whilePolluted } from '../../../test/mistakes/support/environment.ts'
@@ -324,8 +324,8 @@ describe('services between the nodes of a cluster', requires('tmpfs'), () => {
 
 /** Reads the credentials as an attacker would from a copy of the node's disk. */
 async function credentialsOf(node: Node, directory: string, name = 'leaving') {
-  const { openKeyFile } = await import('@leastwise/identity/node/parts')
-  const { loadCredentials } = await import('@leastwise/cluster')
+  const { openKeyFile } = await import('leastwise/identity/node/parts')
+  const { loadCredentials } = await import('leastwise')
   const { createPrivateKey } = await import('node:crypto')
   const kept = await loadCredentials(await openKeyFile(join(directory, name, 'node.key')))
   if (kept?.nodeId !== node.id) throw new Error('no identity was kept')

@@ -1,4 +1,4 @@
-import type { EtcdClient, KeyValue, TxnRequest, WatchAnswer } from '@leastwise/raftlog-etcd'
+import type { EtcdClient, KeyValue, TxnRequest, WatchAnswer } from 'leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
 
 /** A client, and a key prefix that no other test uses. */

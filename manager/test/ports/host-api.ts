@@ -9,8 +9,8 @@ import {
   type ManagerEvent,
   type ManagerOptions,
   type Node,
-} from '@leastwise/cluster'
-import type { Testbed } from '@leastwise/cluster/testing'
+} from 'leastwise'
+import type { Testbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { ownStateContract } from '../../../test/ports/own-state.ts'
 import { until } from '../../../test/support/until.ts'

@@ -1,5 +1,5 @@
-import type { LeasingSource, SecretSource } from '@leastwise/cluster/sources'
-import type { Secret } from '@leastwise/secrets'
+import type { Secret } from 'leastwise/secrets'
+import type { LeasingSource, SecretSource } from 'leastwise/sources'
 import { describe, expect, it } from 'vitest'
 
 /** The setup of a source under test. */

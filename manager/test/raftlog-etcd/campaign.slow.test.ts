@@ -1,6 +1,6 @@
-import { type EtcdClient, EtcdLogError, memoryEtcd } from '@leastwise/raftlog-etcd'
+import { type EtcdClient, EtcdLogError, memoryEtcd } from 'leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
-import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { readAll, utf8 } from '../../../test/blocks/log/support/log-support.ts'
 import { manualClock } from '../../../test/support/manual-clock.ts'
 import { createSharedLog, openSharedLog } from '../../packages/raftlog-etcd/src/open-shared-log.ts'
 import { testCluster } from './etcd-support.ts'

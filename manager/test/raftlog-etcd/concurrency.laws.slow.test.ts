@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { readAll } from '../../../test/raftlog/support/log-support.ts'
+import { readAll } from '../../../test/blocks/log/support/log-support.ts'
 import { createSharedLog, openSharedLog } from '../../packages/raftlog-etcd/src/open-shared-log.ts'
 import { testCluster } from './etcd-support.ts'
 import { type Fate, faultyClient } from './faulty-client.ts'

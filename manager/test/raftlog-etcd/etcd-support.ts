@@ -1,5 +1,5 @@
-import type { Clock } from '@leastwise/raftlog'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import type { Clock } from 'leastwise/raftlog'
+import { nodeCipherSuite } from 'leastwise/raftlog/node'
 import {
   createMemberKey,
   type EtcdClient,
@@ -8,7 +8,7 @@ import {
   memoryEtcd,
   type SharedLog,
   type SharedLogParts,
-} from '@leastwise/raftlog-etcd'
+} from 'leastwise/raftlog-etcd'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
 import { createSharedLog, openSharedLog } from '../../packages/raftlog-etcd/src/open-shared-log.ts'
 

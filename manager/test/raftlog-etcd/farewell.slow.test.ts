@@ -9,7 +9,7 @@ const ROUNDS = 300
 
 // Each call comes at another moment of the end of the connection before.
 const CLIENT = `
-  import { allowClearText, etcdClient } from '@leastwise/raftlog-etcd/node'
+  import { allowClearText, etcdClient } from 'leastwise/raftlog-etcd/node'
   const { endpoint, rounds } = JSON.parse(process.env.LEASTWISE_TOLD)
   const etcd = etcdClient({ endpoints: [endpoint], [allowClearText]: true })
   const { signal } = new AbortController()

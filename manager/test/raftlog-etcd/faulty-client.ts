@@ -1,4 +1,4 @@
-import { type EtcdClient, EtcdLogError, type TxnAnswer } from '@leastwise/raftlog-etcd'
+import { type EtcdClient, EtcdLogError, type TxnAnswer } from 'leastwise/raftlog-etcd'
 
 /**
  * What becomes of one transaction: lost before or after it happened; `late` if it happens some calls later; and

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { readAll, utf8 } from '../../../test/blocks/log/support/log-support.ts'
 import { testCluster } from './etcd-support.ts'
 
 const call = { signal: new AbortController().signal }

@@ -1,7 +1,7 @@
-import type { EtcdClient, FollowStep, SharedLog } from '@leastwise/raftlog-etcd'
+import type { EtcdClient, FollowStep, SharedLog } from 'leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
 import { onAbort } from '../../../packages/base/src/async/signals.ts'
-import { text, utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { text, utf8 } from '../../../test/blocks/log/support/log-support.ts'
 import { testCluster } from './etcd-support.ts'
 
 /** Follows until it is stopped; `until` waits for what was given so far to look right. */

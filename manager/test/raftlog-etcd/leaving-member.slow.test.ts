@@ -1,7 +1,7 @@
 import { createSecureServer } from 'node:http2'
-import { serverContextOptions } from '@leastwise/identity/node/parts'
+import { serverContextOptions } from 'leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
-import { identityOf } from '../../../test/identity/support/tls-support.ts'
+import { identityOf } from '../../../test/blocks/mtls/support/tls-support.ts'
 import { lastLineOf, leavesAfterFirstCall } from '../../../test/support/leaving-peer.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
 
@@ -12,7 +12,7 @@ const CHANGE = Buffer.from('0a0218015a0712050a01611801', 'hex')
 
 // This client acts like a follower of the log: when a read fails, it cancels the watch beside it.
 const CLIENT = `
-  import { etcdClient } from '@leastwise/raftlog-etcd/node'
+  import { etcdClient } from 'leastwise/raftlog-etcd/node'
   const { endpoint, tls, rounds } = JSON.parse(process.env.LEASTWISE_TOLD)
   let refused = 0
   for (let round = 0; round < rounds; round += 1) {

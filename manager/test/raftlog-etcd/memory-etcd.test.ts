@@ -1,4 +1,4 @@
-import { memoryEtcd } from '@leastwise/raftlog-etcd'
+import { memoryEtcd } from 'leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
 import { manualClock } from '../../../test/support/manual-clock.ts'
 import { etcdClientContract } from '../ports/etcd-client.ts'

@@ -1,6 +1,6 @@
-import type { EtcdClient } from '@leastwise/raftlog-etcd'
+import type { EtcdClient } from 'leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
-import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { readAll, utf8 } from '../../../test/blocks/log/support/log-support.ts'
 import { placesOf } from '../../packages/raftlog-etcd/src/head/places.ts'
 import { encodeRoster, openRoster } from '../../packages/raftlog-etcd/src/keys/roster.ts'
 import { NO_TAG, VALUE_KIND } from '../../packages/raftlog-etcd/src/keys/sealed-value.ts'

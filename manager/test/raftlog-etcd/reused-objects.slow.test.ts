@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { text, utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { text, utf8 } from '../../../test/blocks/log/support/log-support.ts'
 import { testCluster } from './etcd-support.ts'
 
 const snapshot = (index: bigint) => ({ index, term: 1n, data: utf8('state') })

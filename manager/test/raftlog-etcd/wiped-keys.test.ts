@@ -1,6 +1,6 @@
-import { nodeCipherSuite as suite, systemRandom } from '@leastwise/raftlog/node/parts'
+import { nodeCipherSuite as suite, systemRandom } from 'leastwise/raftlog/node/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { utf8 } from '../../../test/blocks/log/support/log-support.ts'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
 import { cipherKeysOf, isWiped, watchBuffers } from '../../../test/support/watched-buffers.ts'
 import { createMemberKey, openSealed, sealTo } from '../../packages/raftlog-etcd/src/keys/member-key.ts'

@@ -1,4 +1,4 @@
-import type { SharedLog } from '@leastwise/raftlog-etcd'
+import type { SharedLog } from 'leastwise/raftlog-etcd'
 import type { Call } from './history.ts'
 
 /** Counts moments: what was counted later was later. */

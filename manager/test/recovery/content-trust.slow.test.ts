@@ -3,10 +3,10 @@
 
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { AgentOptions } from '@leastwise/cluster/agent'
-import { createTrust } from '@leastwise/trust'
-import { createAgeKey, directorySource, systemTrust } from '@leastwise/trust/node'
 import { armor, Decrypter } from 'age-encryption'
+import type { AgentOptions } from 'leastwise/agent'
+import { createTrust } from 'leastwise/trust'
+import { createAgeKey, directorySource, systemTrust } from 'leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
 import { copyOf } from '../../../test/recovery/support/blocks-cluster.ts'
 import { copyData } from '../../../test/support/copy-data.ts'

@@ -1,6 +1,6 @@
 // Each test steals a credential, derives more from it, follows docs/manager/operations/keys.md,
 // and tries all again.
-import { connectManager } from '@leastwise/cluster/operator'
+import { connectManager } from 'leastwise/operator'
 import { describe, expect, it } from 'vitest'
 import { copyOf } from '../../../test/recovery/support/blocks-cluster.ts'
 import { jobClaims } from '../../../test/support/jwt-issuer.ts'

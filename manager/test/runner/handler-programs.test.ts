@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { READY } from '../../../packages/secrets/src/node/isolation/isolation-script.ts'
+import { READY } from '../../../blocks/worker/src/isolation/isolation-script.ts'
 import { requires } from '../../../test/support/probes.ts'
 import { createProgramRunner } from '../../packages/runner/src/programs/handler-programs.ts'
 

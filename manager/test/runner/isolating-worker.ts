@@ -1,7 +1,7 @@
-import { probeIsolation } from '@leastwise/secrets/node/parts'
+import { probeIsolation } from 'leastwise/secrets/node/parts'
 import { onTestFinished } from 'vitest'
 import { openTmpfsMount } from '../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
-import { freshRoot, isRoot } from '../../../test/secrets/node/tmpfs-root.ts'
+import { freshRoot, isRoot } from '../../../test/packages/secrets/node/tmpfs-root.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { secret, startExecutor, task } from '../cluster/support/executor-support.ts'
 

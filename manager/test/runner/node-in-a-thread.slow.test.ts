@@ -1,13 +1,13 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'vitest'
-import { expectEndOfProgram, MACHINES } from '../../../test/secrets/node/processes/thread-host.ts'
+import { expectEndOfProgram, MACHINES } from '../../../test/blocks/worker/processes/thread-host.ts'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 
 /** The task is a command, or a function that starts the command. */
 const nodeWith = (task: string, rootFile: string): string => `const rootFile = ${JSON.stringify(rootFile)}
-  const { dangerouslyWriteSecretsToDisk, openManager, openNode } = await import('@leastwise/cluster')
+  const { dangerouslyWriteSecretsToDisk, openManager, openNode } = await import('leastwise')
   const manager = await openManager({ directory: directory + '/manager', listen: '127.0.0.1:0' })
   const { token } = await manager.tokens.create({ role: 'worker' })
   const onEvent = ({ event, root }) => event === 'delivery' && fs.writeFileSync(rootFile, root)

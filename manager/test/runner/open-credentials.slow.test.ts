@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { NO_ISOLATION_CAPABILITIES } from '../../../packages/secrets/src/node/isolation/isolation-capabilities.ts'
+import { NO_ISOLATION_CAPABILITIES } from '../../../blocks/worker/src/isolation/isolation-capabilities.ts'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { openTaskDirectoriesOnDisk } from '../../packages/runner/src/mounts/disk-mount.ts'

@@ -1,6 +1,6 @@
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ServiceDetails, TaskAnswer } from '@leastwise/cluster/operator'
+import type { ServiceDetails, TaskAnswer } from 'leastwise/operator'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'

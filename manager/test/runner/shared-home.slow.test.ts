@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { isRoot } from '../../../test/secrets/node/tmpfs-root.ts'
+import { isRoot } from '../../../test/packages/secrets/node/tmpfs-root.ts'
 import type { TaskAnswer } from '../../packages/contract/src/answers/tasks.ts'
 import { NOBODY, noOrdinaryUser, Sandbox } from '../cluster/support/cluster-processes.ts'
 

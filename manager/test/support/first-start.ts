@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
+import { createUnlockKey, type Manager, openManager } from 'leastwise'
 import { expect } from 'vitest'
 
 /** An empty database. `afterCall` must run after each call that the replica with `slow` makes. */

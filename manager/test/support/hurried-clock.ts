@@ -1,4 +1,4 @@
-import { systemClock } from '@leastwise/identity/node'
+import { systemClock } from 'leastwise/identity/node'
 import { CALL_TIMEOUT_MS } from '../../packages/swarm/src/node/client/manager-link.ts'
 import type { Clock } from '../../packages/swarm/src/ports.ts'
 

@@ -1,6 +1,6 @@
-import { ClusterError } from '@leastwise/cluster'
-import type { LeasingSource } from '@leastwise/cluster/sources'
-import { Secret, SecretsError } from '@leastwise/secrets'
+import { ClusterError } from 'leastwise'
+import { Secret, SecretsError } from 'leastwise/secrets'
+import type { LeasingSource } from 'leastwise/sources'
 
 /** A source in memory that makes a value for each lease: the text at the path, with the lease's number in place of a percent sign. */
 export interface TestSource extends LeasingSource {

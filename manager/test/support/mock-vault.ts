@@ -3,7 +3,7 @@ import { createServer as createPlainServer, type RequestListener } from 'node:ht
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { onTestFinished } from 'vitest'
-import type { ServerIdentity } from '../../../test/identity/support/server-identity.ts'
+import type { ServerIdentity } from '../../../test/blocks/mtls/support/server-identity.ts'
 
 /** The key-value engine of a Vault as its documentation has it, at the mount `secret`. */
 export interface MockVault {

@@ -1,15 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import {
-  createUnlockKey,
-  type Manager,
-  type ManagerOptions,
-  type Node,
-  openManager,
-  openNode,
-} from '@leastwise/cluster'
-import type { PostgresLogOptions } from '@leastwise/cluster/postgres'
+import { createUnlockKey, type Manager, type ManagerOptions, type Node, openManager, openNode } from 'leastwise'
+import type { PostgresLogOptions } from 'leastwise/postgres'
 import { onTestFinished } from 'vitest'
 import { until } from '../../../test/support/until.ts'
 

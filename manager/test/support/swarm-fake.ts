@@ -1,4 +1,4 @@
-import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   type Authorizer,
   allowShortLifetime,
@@ -11,7 +11,7 @@ import {
   parseNodeId,
   type Role,
   verifyCsr,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import {
   type AssignmentSet,
   type CertificateStatus,
@@ -24,8 +24,8 @@ import {
   SwarmError,
   type SwarmManager,
   type TaskStatusUpdate,
-} from '@leastwise/swarm'
-import { createId } from '@leastwise/tokens'
+} from 'leastwise/swarm'
+import { createId } from 'leastwise/tokens'
 import type { TestCluster } from '../../../test/support/test-authority.ts'
 
 /** A value that others can wait on; each change wakes them. */

@@ -1,6 +1,6 @@
-import { systemClock, systemRandom } from '@leastwise/identity/node'
-import type { PendingKey } from '@leastwise/identity/node/internal'
-import type { HeldEvictions } from '@leastwise/identity/parts'
+import { systemClock, systemRandom } from 'leastwise/identity/node'
+import type { PendingKey } from 'leastwise/identity/node/parts'
+import type { HeldEvictions } from 'leastwise/identity/parts'
 import type {
   AgentEvent,
   AssignmentSet,
@@ -9,8 +9,8 @@ import type {
   SecretReportQueue,
   TaskStatusUpdate,
   Worker,
-} from '@leastwise/swarm'
-import { runAgent } from '@leastwise/swarm/node'
+} from 'leastwise/swarm'
+import { runAgent } from 'leastwise/swarm/node'
 import { onTestFinished } from 'vitest'
 import type { Clock, RandomSource } from '../../packages/swarm/src/ports.ts'
 

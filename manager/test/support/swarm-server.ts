@@ -2,8 +2,8 @@ import { createSecureServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { createServer, type Server } from 'node:tls'
 import type { ConnectRouter } from '@connectrpc/connect'
-import { peerOf, serverContextOptions, systemClock, systemDigest, systemRandom } from '@leastwise/identity/node/parts'
-import { type Authorizer, allOf } from '@leastwise/identity/parts'
+import { peerOf, serverContextOptions, systemClock, systemDigest, systemRandom } from 'leastwise/identity/node/parts'
+import { type Authorizer, allOf } from 'leastwise/identity/parts'
 import {
   createSessionRegistry,
   createSwarmRoutes,
@@ -14,9 +14,9 @@ import {
   type SecretReportsPort,
   type SessionRegistry,
   type SwarmManager,
-} from '@leastwise/swarm'
-import { createSwarmServer, type RefusedConnection, type ServerLimits, type SwarmServer } from '@leastwise/swarm/node'
-import { createJoinToken, trustDigestOf } from '@leastwise/tokens/parts'
+} from 'leastwise/swarm'
+import { createSwarmServer, type RefusedConnection, type ServerLimits, type SwarmServer } from 'leastwise/swarm/node'
+import { createJoinToken, trustDigestOf } from 'leastwise/tokens/parts'
 import { onTestFinished } from 'vitest'
 import {
   type TestCluster,

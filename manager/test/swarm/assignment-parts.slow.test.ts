@@ -1,6 +1,6 @@
 import { toBinary } from '@bufbuild/protobuf'
-import type { AssignmentChange, AssignmentSet } from '@leastwise/swarm'
 import * as fc from 'fast-check'
+import type { AssignmentChange, AssignmentSet } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { AssignmentsMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import {

@@ -1,4 +1,4 @@
-import { createSessionRegistry, type Session } from '@leastwise/swarm'
+import { createSessionRegistry, type Session } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
 import { RIVAL_WAIT_MS } from '../../packages/swarm/src/manager/sessions.ts'

@@ -1,22 +1,22 @@
 import { PassThrough, Readable } from 'node:stream'
 import { setImmediate as turn } from 'node:timers/promises'
 import { ConnectError } from '@connectrpc/connect'
-import { IdentityError, parseCertificateChain } from '@leastwise/identity'
-import { systemClock, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { IdentityError, parseCertificateChain } from 'leastwise/identity'
+import { systemClock, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   type EvictionBook,
   evictionBook,
   type HeldEvictions,
   holdEvictions,
   type ListSigner,
-} from '@leastwise/identity/parts'
-import type { EvictionsPort } from '@leastwise/swarm'
-import { type LinkTrust, openManagerLink } from '@leastwise/swarm/node'
+} from 'leastwise/identity/parts'
+import type { EvictionsPort } from 'leastwise/swarm'
+import { type LinkTrust, openManagerLink } from 'leastwise/swarm/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { isNodeEvicted } from '../../../packages/identity/src/eviction/eviction-set.ts'
-import { createEvictionPublisher } from '../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
-import { bookWith, ofNode, signerOf } from '../../../test/identity/support/eviction-support.ts'
+import { isNodeEvicted } from '../../../blocks/membership/src/eviction/eviction-set.ts'
+import { bookWith, ofNode, signerOf } from '../../../test/blocks/membership/support/eviction-support.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../test/support/test-authority.ts'
+import { createEvictionPublisher } from '../../packages/manager/src/nodes/eviction-publishing/eviction-publisher.ts'
 import type { Clock } from '../../packages/swarm/src/ports.ts'
 import { hurriedClock } from '../support/hurried-clock.ts'
 import { probeAgent } from '../support/swarm-probe.ts'

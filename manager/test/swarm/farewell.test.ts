@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type ClientHttp2Stream, createServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
-import { ClientSession } from '@leastwise/base/node/connect'
+import { ClientSession } from '@leastwise/external/connect/client-session.ts'
 import { expect, it, onTestFinished } from 'vitest'
 
 it('a node does not crash when its manager sends GOAWAY on an idle connection', async () => {

@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os'
-import { systemClock, systemRandom } from '@leastwise/identity/node'
-import { joinCluster } from '@leastwise/swarm/node'
+import { systemClock, systemRandom } from 'leastwise/identity/node'
+import { joinCluster } from 'leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
 import { machineHas, requires } from '../../../test/support/probes.ts'
 import { probeAgent } from '../support/swarm-probe.ts'

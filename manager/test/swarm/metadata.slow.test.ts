@@ -1,5 +1,5 @@
-import type { MetadataPort } from '@leastwise/swarm'
-import { openManagerLink } from '@leastwise/swarm/node'
+import type { MetadataPort } from 'leastwise/swarm'
+import { openManagerLink } from 'leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
 import { readMetadata } from '../../packages/swarm/src/node/client/read-metadata.ts'
 import { startManager } from '../support/swarm-server.ts'

@@ -1,6 +1,6 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf'
 import { WireType } from '@bufbuild/protobuf/wire'
-import type { AssignmentSet, Task, TaskStatusUpdate } from '@leastwise/swarm'
+import type { AssignmentSet, Task, TaskStatusUpdate } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import {
   AssignmentsMessageSchema,

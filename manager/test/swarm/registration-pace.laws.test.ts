@@ -1,6 +1,6 @@
-import { systemRandom } from '@leastwise/identity/node'
-import { createSessionRegistry } from '@leastwise/swarm'
 import * as fc from 'fast-check'
+import { systemRandom } from 'leastwise/identity/node'
+import { createSessionRegistry } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { createRegistrationRateLimit } from '../../packages/swarm/src/client/registration-pace.ts'
 import { MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '../../packages/swarm/src/manager/sessions.ts'

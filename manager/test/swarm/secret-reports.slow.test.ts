@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf'
-import type { SecretReport, SecretReportsPort } from '@leastwise/swarm'
-import { openManagerLink } from '@leastwise/swarm/node'
+import type { SecretReport, SecretReportsPort } from 'leastwise/swarm'
+import { openManagerLink } from 'leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
 import { createSecretReportQueue } from '../../packages/swarm/src/client/secret-report-queue.ts'
 import { ReportRequestSchema } from '../../packages/swarm/src/gen/leastwise/v1/secret_reports_pb.ts'

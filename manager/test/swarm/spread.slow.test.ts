@@ -1,5 +1,5 @@
-import { systemClock } from '@leastwise/identity/node'
-import { createSessionRegistry } from '@leastwise/swarm'
+import { systemClock } from 'leastwise/identity/node'
+import { createSessionRegistry } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'

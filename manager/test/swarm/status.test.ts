@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { Code, ConnectError } from '@connectrpc/connect'
-import { SWARM_ERROR_CODES, SwarmError } from '@leastwise/swarm'
+import { SWARM_ERROR_CODES, SwarmError } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { toManagerCallError } from '../../packages/swarm/src/wire/call-errors.ts'
 import { CODE_TRAILER, toConnectError, wireStatusOf } from '../../packages/swarm/src/wire/status.ts'

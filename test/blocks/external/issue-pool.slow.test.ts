@@ -9,7 +9,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Authority,
   allowShortLifetime,
@@ -18,11 +18,11 @@ import {
   type NodeId,
   openAuthority,
   verifyPeerSync,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { seededRandom } from '../../../support/seeded-random.ts'
-import { type TestCluster, testCluster, testNodeId } from '../../../support/test-authority.ts'
-import { HOUR, issuingManager } from '../../support/intermediate-support.ts'
+import { seededRandom } from '../../support/seeded-random.ts'
+import { type TestCluster, testCluster, testNodeId } from '../../support/test-authority.ts'
+import { HOUR, issuingManager } from '../membership/support/intermediate-support.ts'
 
 const SIGNAL = new AbortController().signal
 const KINDS = [

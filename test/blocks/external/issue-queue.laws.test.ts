@@ -1,13 +1,8 @@
 import { AsyncResource } from 'node:async_hooks'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import {
-  type Batch,
-  type BatchResult,
-  type Share,
-  settle,
-} from '../../../../packages/identity/src/node/extras/issue-pool/batch.ts'
-import { createIssueQueue } from '../../../../packages/identity/src/node/extras/issue-pool/issue-queue.ts'
+import { type Batch, type BatchResult, type Share, settle } from '../../../blocks/external/src/issue-pool/batch.ts'
+import { createIssueQueue } from '../../../blocks/external/src/issue-pool/issue-queue.ts'
 
 const ERROR: BatchResult = { error: new Error('not issued') }
 

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { createCsr, issueCertificate, openAuthority, selfSignedRoot, verifyPeer } from '@leastwise/identity'
+import { createCsr, issueCertificate, openAuthority, selfSignedRoot, verifyPeer } from 'leastwise/identity'
 import {
   createNodeKey,
   openPkcs11,
@@ -8,11 +8,11 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { openPkcs11With } from '../../../../packages/identity/src/node/extras/hsm/open-pkcs11.ts'
-import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
-import { type FakeHsm, type FakeToken, fakeHsm, fakeToken, returned } from '../../support/pkcs11-fake.ts'
+import { openPkcs11With } from '../../../blocks/external/src/hsm/open-pkcs11.ts'
+import { testClusterId, testNodeId } from '../../support/test-authority.ts'
+import { type FakeHsm, type FakeToken, fakeHsm, fakeToken, returned } from './support/pkcs11-fake.ts'
 
 const DATA = new TextEncoder().encode('signed')
 // The name is in a variable, so that the compiler does not check the types of this package.

@@ -1,6 +1,6 @@
-import { LIST_WATCH, type ListWatch } from '@leastwise/base/node'
-import { selfSignedRoot } from '@leastwise/identity'
-import { createManualClock, createNodeKey, systemPorts } from '@leastwise/identity/node'
+import { LIST_WATCH, type ListWatch } from '@leastwise/server/protocol/list-watch.ts'
+import { selfSignedRoot } from 'leastwise/identity'
+import { createManualClock, createNodeKey, systemPorts } from 'leastwise/identity/node'
 import { expect, it, vi } from 'vitest'
 import { memoryCa, newCsr } from './support.ts'
 

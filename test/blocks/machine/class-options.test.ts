@@ -1,5 +1,5 @@
 // A host may give an instance of its own class as the options of `openIdentity`. Its methods are no options.
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
 import { openServer } from './protocol/support.ts'
 import { ask, closedAtEnd, machineOptions, memoryCa, renewingManager } from './support.ts'

@@ -1,4 +1,4 @@
-import type { Identity } from '@leastwise/identity/node'
+import type { Identity } from 'leastwise/identity/node'
 import * as undici from 'undici'
 import { expect, it } from 'vitest'
 import { isCollected } from '../../support/garbage.ts'

@@ -11,12 +11,12 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node/parts'
-import { type ClusterId, createCsr, issueCertificate, type NodeId, parseCertificate } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node/parts'
+import { type ClusterId, createCsr, issueCertificate, type NodeId, parseCertificate } from 'leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { secureContextOptions } from '../../../packages/identity/src/node/tls/tls-options.ts'
+import { secureContextOptions } from '../../../blocks/mtls/src/tls/tls-options.ts'
+import { authorityKeyId, CA, forge, LEAF, subjectKeyId, twinOf } from '../../packages/identity/support/forge.ts'
 import { testCluster } from '../../support/test-authority.ts'
-import { authorityKeyId, CA, forge, LEAF, subjectKeyId, twinOf } from '../support/forge.ts'
 import { askGrpc, clientOn, serveCalls } from './grpc-support.ts'
 import { ANONYMOUS, call, openServer } from './protocol/support.ts'
 import { ask, followUntil, listen, memoryCa, newCsr, testMachine } from './support.ts'

@@ -1,10 +1,10 @@
-import { LIST_WATCH, type ListWatch } from '@leastwise/base/node'
-import { type Ca, createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
+import { LIST_WATCH, type ListWatch } from '@leastwise/server/protocol/list-watch.ts'
+import { type Ca, createManualClock, memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
+import { type EvictionBook, evictionBook } from '../../../blocks/membership/src/eviction/eviction-book.ts'
+import { readEntries, readSignedList } from '../../../blocks/membership/src/eviction/list-codec.ts'
+import { createListHistory, isSignedSince, markOf } from '../../../blocks/server/src/ca/list-history.ts'
 import { parseNodeId } from '../../../packages/identity/src/certificate/node-identity.ts'
-import { type EvictionBook, evictionBook } from '../../../packages/identity/src/eviction/eviction-book.ts'
-import { readEntries, readSignedList } from '../../../packages/identity/src/eviction/list-codec.ts'
-import { createListHistory, isSignedSince, markOf } from '../../../packages/identity/src/node/blocks/ca/list-history.ts'
 import { closedAtEnd, memoryCa, newCsr, newGrant } from './support.ts'
 
 const [HOUR, DAY] = [3_600_000, 86_400_000]

@@ -1,6 +1,6 @@
 import { readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openCa, openIdentity } from '@leastwise/identity/node'
+import { openCa, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { newGrant } from './support.ts'

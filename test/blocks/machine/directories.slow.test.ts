@@ -10,8 +10,8 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import { copyData } from '../../support/copy-data.ts'
 import { manualClock } from '../../support/manual-clock.ts'

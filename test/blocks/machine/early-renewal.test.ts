@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { createEarlyRenewal } from '../../../packages/identity/src/node/blocks/identity/identity-renewal.ts'
+import { createEarlyRenewal } from '../../../blocks/machine/src/identity/identity-renewal.ts'
 
 const SECOND_MS = 1000
 const HOUR = { notBefore: 0, notAfter: 3600 * SECOND_MS }

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { memoryStore, openCa } from '@leastwise/identity/node'
+import { memoryStore, openCa } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { memoryCa, wrong } from './support.ts'

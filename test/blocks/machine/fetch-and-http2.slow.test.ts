@@ -2,14 +2,14 @@ import { once } from 'node:events'
 import { connect, createSecureServer, type Http2ServerRequest } from 'node:http2'
 import { createServer } from 'node:https'
 import { text } from 'node:stream/consumers'
-import { createCsr } from '@leastwise/identity'
+import { createCsr } from 'leastwise/identity'
 import {
   clientContextOptions,
   createNodeKey,
   exportPrivateKey,
   type Identity,
   openIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import * as undici from 'undici'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'

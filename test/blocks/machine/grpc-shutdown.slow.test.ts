@@ -1,5 +1,5 @@
 import * as grpc from '@grpc/grpc-js'
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { expect, it, vi } from 'vitest'
 import { grpcShutdownContract } from './grpc-shutdown-contract.ts'
 import { addressOf, clientOn, serviceOf, watchGrpc } from './grpc-support.ts'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import type { AddressInfo, Server } from 'node:net'
 import * as grpc from '@grpc/grpc-js'
-import type { Identity } from '@leastwise/identity/node'
+import type { Identity } from 'leastwise/identity/node'
 import { onTestFinished } from 'vitest'
 
 const toBytes = (text: string): Buffer => Buffer.from(text)

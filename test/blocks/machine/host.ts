@@ -3,9 +3,9 @@ import { createPrivateKey } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { json } from 'node:stream/consumers'
-import { createCsr, type Role } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, type Identity, memoryStore, openIdentity } from '@leastwise/identity/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+import { createCsr, type Role } from 'leastwise/identity'
+import { createNodeKey, exportPrivateKey, type Identity, memoryStore, openIdentity } from 'leastwise/identity/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { ask, closedAtEnd, memoryCa, serve } from './support.ts'
 
 /** A private key in PEM, with its request. */

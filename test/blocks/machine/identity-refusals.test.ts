@@ -6,10 +6,10 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
-import { type ClusterId, issueCertificate, parseCsr } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node'
+import { type ClusterId, issueCertificate, parseCsr } from 'leastwise/identity/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { joinAndSave } from '../../../packages/identity/src/node/blocks/identity/join.ts'
+import { joinAndSave } from '../../../blocks/machine/src/identity/join.ts'
 import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'

@@ -1,6 +1,6 @@
-import { createCsr, selfSignedRoot } from '@leastwise/identity'
-import { createNodeKey, memoryStore, openCa, openIdentity, systemPorts } from '@leastwise/identity/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { createCsr, selfSignedRoot } from 'leastwise/identity'
+import { createNodeKey, memoryStore, openCa, openIdentity, systemPorts } from 'leastwise/identity/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it, vi } from 'vitest'
 
 const [LAST, JOINING] = ['a'.repeat(25), 'b'.repeat(25)]

@@ -3,12 +3,7 @@ import type { Server } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import * as grpc from '@grpc/grpc-js'
-import {
-  type Identity,
-  type IdentityClients,
-  type IdentityRequestOptions,
-  openIdentity,
-} from '@leastwise/identity/node'
+import { type Identity, type IdentityClients, type IdentityRequestOptions, openIdentity } from 'leastwise/identity/node'
 import * as undici from 'undici'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'

@@ -1,4 +1,4 @@
-import { type Ca, createNodeKey } from '@leastwise/identity/node'
+import { type Ca, createNodeKey } from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { controlTime, openOutageBed, readList } from '../../support/outages.ts'
 import { DAY, HOUR, MINUTE } from './running-clock.ts'

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { text } from 'node:stream/consumers'
 import { type ConnectionOptions, connect, createServer } from 'node:tls'
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
 import { addressOf, codeOf } from './grpc-support.ts'
 import { closedAtEnd, machineOptions, memoryCa, wrong } from './support.ts'

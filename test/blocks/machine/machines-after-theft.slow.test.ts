@@ -1,6 +1,6 @@
 import { text } from 'node:stream/consumers'
-import { type Ca, createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+import { type Ca, createManualClock, memoryStore, openIdentity } from 'leastwise/identity/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
 import { until } from '../../support/until.ts'
 import { openServer, watchWarnings } from './protocol/support.ts'

@@ -1,4 +1,4 @@
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
 import { collectWarnings } from '../../support/warnings.ts'
 import { closedAtEnd, memoryCa, newGrant } from './support.ts'

@@ -1,5 +1,5 @@
-import { createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
-import { parseCertificateChain, parseCsr } from '@leastwise/identity/parts'
+import { createManualClock, memoryStore, openIdentity } from 'leastwise/identity/node'
+import { parseCertificateChain, parseCsr } from 'leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { until } from '../../support/until.ts'
 import { watchWarnings } from './protocol/support.ts'

@@ -10,11 +10,11 @@ import {
   type LocalSigner,
   memoryStore,
   openIdentity,
-} from '@leastwise/identity/node'
-import { createCsr, parseCsr } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node'
+import { createCsr, parseCsr } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { createReturnRequest, returnClaimOf } from '../../../packages/identity/src/node/blocks/return-request.ts'
-import { addKeyLink } from '../../../packages/identity/src/recovery/key-links.ts'
+import { addKeyLink } from '../../../blocks/membership/src/recovery/key-links.ts'
+import { createReturnRequest, returnClaimOf } from '../../../blocks/server/src/protocol/return-request.ts'
 import { askGrpc, clientOn, serveCalls } from './grpc-support.ts'
 import { post } from './host.ts'
 import { HOUR_MS, noPeer, openWorld } from './return-support.ts'

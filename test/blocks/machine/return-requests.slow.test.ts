@@ -6,9 +6,9 @@ import {
   memoryStore,
   openCa,
   openIdentity,
-} from '@leastwise/identity/node'
-import { parseCsr } from '@leastwise/identity/parts'
-import { openJoinTokens } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { parseCsr } from 'leastwise/identity/parts'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { watchWarnings } from './protocol/support.ts'

@@ -7,7 +7,7 @@ import {
   memoryStore,
   openIdentity,
   type Store,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import { onTestFinished, vi } from 'vitest'
 import { closedAtEnd, memoryCa, newGrant } from './support.ts'
 

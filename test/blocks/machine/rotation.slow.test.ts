@@ -12,7 +12,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import {
   createCsr,
   issueCertificate,
@@ -22,11 +22,11 @@ import {
   parseNodeId,
   selfSignedRoot,
   signEvictionList,
-} from '@leastwise/identity/parts'
-import { openJoinTokens } from '@leastwise/tokens/node'
+} from 'leastwise/identity/parts'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeListRoots } from '../../../packages/identity/src/node/blocks/list-roots.ts'
-import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
+import { crossSignRoot } from '../../../blocks/external/src/ca/cross-sign.ts'
+import { encodeListRoots } from '../../../blocks/server/src/protocol/list-roots.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'

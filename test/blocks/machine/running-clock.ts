@@ -1,4 +1,4 @@
-import { createManualClock } from '@leastwise/identity/node'
+import { createManualClock } from 'leastwise/identity/node'
 import { onTestFinished } from 'vitest'
 
 export const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000]

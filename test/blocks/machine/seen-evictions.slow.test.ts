@@ -18,7 +18,7 @@ import {
   openCa,
   openIdentity,
   type Store,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
 import { MESSY_FILES, UTF16_FILES } from '../../support/messy-files.ts'
 import { recordFlushes } from '../../support/recorded-flushes.ts'

@@ -1,6 +1,6 @@
 import { connect as dial } from 'node:net'
 import * as grpc from '@grpc/grpc-js'
-import { type Ca, type IdentityClients, memoryStore, type OpenIdentity, openIdentity } from '@leastwise/identity/node'
+import { type Ca, type IdentityClients, memoryStore, type OpenIdentity, openIdentity } from 'leastwise/identity/node'
 import * as undici from 'undici'
 import { describe, expect, it } from 'vitest'
 import { askGrpc, clientOn, codeOf, serveCalls } from './grpc-support.ts'

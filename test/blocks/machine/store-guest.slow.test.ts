@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { memoryStore, openCa, type Store } from '@leastwise/identity/node'
-import { openJournal } from '@leastwise/raftlog/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openCa, type Store } from 'leastwise/identity/node'
+import { openJournal } from 'leastwise/raftlog/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 type Opened = AsyncDisposable & { readonly change: () => Promise<unknown> }

@@ -1,5 +1,5 @@
-import { memoryStore, openCa, openIdentity, type Store } from '@leastwise/identity/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openCa, openIdentity, type Store } from 'leastwise/identity/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { storeContract } from '../../ports/store.ts'
 import { manualClock } from '../../support/manual-clock.ts'

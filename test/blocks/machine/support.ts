@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, type RequestOptions, request, type Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { createCsr, type Role } from '@leastwise/identity'
+import { createCsr, type Role } from 'leastwise/identity'
 import {
   type Ca,
   type CaIdentityOptions,
@@ -14,9 +14,9 @@ import {
   memoryStore,
   openCa,
   openIdentity,
-} from '@leastwise/identity/node'
-import { createId } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { createId } from 'leastwise/tokens'
+import { systemRandom } from 'leastwise/tokens/node'
 import { onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'

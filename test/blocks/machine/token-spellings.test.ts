@@ -1,6 +1,6 @@
-import { openIdentity } from '@leastwise/identity/node'
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
-import { createJoinToken, trustDigestOf } from '@leastwise/tokens/parts'
+import { openIdentity } from 'leastwise/identity/node'
+import { systemDigest, systemRandom } from 'leastwise/tokens/node'
+import { createJoinToken, trustDigestOf } from 'leastwise/tokens/parts'
 import { expect, it } from 'vitest'
 import { machineOptions, memoryCa } from './support.ts'
 

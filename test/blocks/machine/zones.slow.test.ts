@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { text } from 'node:stream/consumers'
-import { createManualClock, type Identity, memoryStore, openIdentity } from '@leastwise/identity/node'
+import { createManualClock, type Identity, memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { newKey, openHost } from './host.ts'
 import { ask, closedAtEnd, followUntil, machineOptions, memoryCa, newCsr, newGrant, serve, wrong } from './support.ts'

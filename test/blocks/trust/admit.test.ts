@@ -7,7 +7,7 @@ import {
   type Repository,
   type Task,
   type Verdict,
-} from '../../packages/trust/src/index.ts'
+} from '../../../blocks/trust/src/index.ts'
 import { createKey, DAY, type Forge, forge, NOW, type TestDelegation } from './forge.ts'
 
 const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824'

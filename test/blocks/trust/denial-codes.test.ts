@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { admit, createTrust, type Repository, type Task } from '../../packages/trust/src/index.ts'
-import { CLOCK_TOLERANCE_MS } from '../../packages/trust/src/limits.ts'
+import { admit, createTrust, type Repository, type Task } from '../../../blocks/trust/src/index.ts'
+import { CLOCK_TOLERANCE_MS } from '../../../blocks/trust/src/limits.ts'
 import { createKey, DAY, forge, NOW, repositoryWithRules, type TestDelegation } from './forge.ts'
 
 const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824'

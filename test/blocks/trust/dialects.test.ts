@@ -1,10 +1,10 @@
 // The parsers of both formats, with one wrong member at a time. They run before any signature is verified.
 
-import { systemDigest } from '@leastwise/tokens/node'
+import { systemDigest } from 'leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
-import { notaryDialect } from '../../packages/trust/src/dialect/notary.ts'
-import { tufDialect } from '../../packages/trust/src/dialect/tuf.ts'
-import { systemKeys } from '../../packages/trust/src/node/system-keys.ts'
+import { notaryDialect } from '../../../blocks/trust/src/dialect/notary.ts'
+import { tufDialect } from '../../../blocks/trust/src/dialect/tuf.ts'
+import { systemKeys } from '../../../blocks/trust/src/node/system-keys.ts'
 import { createKey, type DialectName } from './forge.ts'
 
 const KEYS = { tuf: createKey('tuf'), notary: createKey('notary') }

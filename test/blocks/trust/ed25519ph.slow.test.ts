@@ -1,6 +1,6 @@
 import { createPublicKey, generateKeyPairSync } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
-import { verifyEd25519ph } from '../../packages/trust/src/node/images/cosign.ts'
+import { verifyEd25519ph } from '../../../blocks/trust/src/node/images/cosign.ts'
 
 // The test vector of RFC 8032 section 7.3.
 const KEY = createPublicKey({

@@ -1,5 +1,5 @@
 import { createHash, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
-import { systemDigest } from '@leastwise/tokens/node'
+import { systemDigest } from 'leastwise/tokens/node'
 import {
   createTrust,
   type MetadataSource,
@@ -7,9 +7,9 @@ import {
   type Rule,
   type TrustMemory,
   type TrustParts,
-} from '../../packages/trust/src/index.ts'
+} from '../../../blocks/trust/src/index.ts'
 
-import { systemKeys } from '../../packages/trust/src/node/system-keys.ts'
+import { systemKeys } from '../../../blocks/trust/src/node/system-keys.ts'
 
 export const NOW: number = Date.UTC(2026, 0, 1)
 export const DAY: number = 24 * 3_600_000

@@ -1,4 +1,4 @@
-import { createTrust, openTrust, type Trust } from '@leastwise/trust'
+import { createTrust, openTrust, type Trust } from 'leastwise/trust'
 import { describe, expect, it } from 'vitest'
 import { createKey, forge } from './forge.ts'
 

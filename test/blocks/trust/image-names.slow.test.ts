@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { admit, type ImageSignatures, parseImage, type Rule } from '../../packages/trust/src/index.ts'
+import { admit, type ImageSignatures, parseImage, type Rule } from '../../../blocks/trust/src/index.ts'
 import { NOW, repositoryWithRules } from './forge.ts'
 
 const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824'

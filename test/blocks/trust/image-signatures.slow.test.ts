@@ -4,19 +4,21 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
-import { admit, createTrust, type Repository, type Rule, type Task } from '../../packages/trust/src/index.ts'
-import { imageSignatures, resolveImage } from '../../packages/trust/src/node/images/index.ts'
-import { createPublisher, directorySource, systemTrust } from '../../packages/trust/src/node/index.ts'
-import { heldBytes } from '../support/garbage.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { clearWrapper } from '../../../blocks/mtls/src/key-file/key-file.ts'
+import { admit, createTrust, type Repository, type Rule, type Task } from '../../../blocks/trust/src/index.ts'
+import { imageSignatures, resolveImage } from '../../../blocks/trust/src/node/images/index.ts'
+import { createPublisher, directorySource, systemTrust } from '../../../blocks/trust/src/node/index.ts'
+import { heldBytes } from '../../support/garbage.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { repositoryWithRules } from './forge.ts'
 
 interface Content {
   readonly manifests: Readonly<Record<string, string>>
   readonly blobs: Readonly<Record<string, string>>
 }
-const cosign = JSON.parse(readFileSync(new URL('../vectors/trust/cosign.json', import.meta.url), 'utf8')) as Content & {
+const cosign = JSON.parse(
+  readFileSync(new URL('../../vectors/trust/cosign.json', import.meta.url), 'utf8'),
+) as Content & {
   readonly keys: { readonly p256: string; readonly rsa: string }
 }
 const { p256, rsa } = cosign.keys

@@ -1,11 +1,11 @@
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/raftlog'
-import { createAgeKey, createPublisher, openPublisher } from '@leastwise/trust/node'
+import { clearWrapper } from 'leastwise/raftlog'
+import { createAgeKey, createPublisher, openPublisher } from 'leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
-import { requires } from '../support/probes.ts'
-import { mountSmallDisk } from '../support/small-disk.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { requires } from '../../support/probes.ts'
+import { mountSmallDisk } from '../../support/small-disk.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const WORK = { export: { command: ['/usr/bin/export'] } }
 

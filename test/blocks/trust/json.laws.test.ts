@@ -1,9 +1,9 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { canonicalJson } from '../../packages/trust/src/json/canonical-json.ts'
-import type { Json } from '../../packages/trust/src/json/json.ts'
-import { readObject } from '../../packages/trust/src/json/read-json.ts'
-import { codePoint } from '../support/code-point.ts'
+import { canonicalJson } from '../../../blocks/trust/src/json/canonical-json.ts'
+import type { Json } from '../../../blocks/trust/src/json/json.ts'
+import { readObject } from '../../../blocks/trust/src/json/read-json.ts'
+import { codePoint } from '../../support/code-point.ts'
 import { plainOf } from './plain.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node/internal'
-import { admit, createTrust } from '@leastwise/trust'
-import { createPublisher, openPublisher, systemTrust } from '@leastwise/trust/node'
-import { canonicalJson } from '../../packages/trust/src/json/canonical-json.ts'
-import { jsonOf } from '../../packages/trust/src/json/json-of.ts'
-import { signingKeys } from '../../packages/trust/src/node/signing-keys.ts'
-import { copyData } from '../support/copy-data.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { clearWrapper } from '@leastwise/mtls/key-file/key-file.ts'
+import { admit, createTrust } from 'leastwise/trust'
+import { createPublisher, openPublisher, systemTrust } from 'leastwise/trust/node'
+import { canonicalJson } from '../../../blocks/trust/src/json/canonical-json.ts'
+import { jsonOf } from '../../../blocks/trust/src/json/json-of.ts'
+import { signingKeys } from '../../../blocks/trust/src/node/signing-keys.ts'
+import { copyData } from '../../support/copy-data.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 /** The members of metadata that these tests read. */
 interface Body {

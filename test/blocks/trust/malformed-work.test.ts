@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { readPolicy } from '../../packages/trust/src/admit/policy.ts'
-import { readStatement } from '../../packages/trust/src/admit/statement.ts'
-import type { JsonObject } from '../../packages/trust/src/json/json.ts'
-import { jsonOf } from '../../packages/trust/src/json/json-of.ts'
+import { readPolicy } from '../../../blocks/trust/src/admit/policy.ts'
+import { readStatement } from '../../../blocks/trust/src/admit/statement.ts'
+import type { JsonObject } from '../../../blocks/trust/src/json/json.ts'
+import { jsonOf } from '../../../blocks/trust/src/json/json-of.ts'
 
 const SHA256 = 'ab'.repeat(32)
 

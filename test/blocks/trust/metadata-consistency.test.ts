@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { createTrust, type Repository } from '../../packages/trust/src/index.ts'
-import { CLOCK_TOLERANCE_MS, MAX_TIMESTAMP_BYTES } from '../../packages/trust/src/limits.ts'
+import { createTrust, type Repository } from '../../../blocks/trust/src/index.ts'
+import { CLOCK_TOLERANCE_MS, MAX_TIMESTAMP_BYTES } from '../../../blocks/trust/src/limits.ts'
 import { type Forge, forge, NOW } from './forge.ts'
 
 /** What a timestamp or a snapshot says of other files, by their names. */

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { createTrust, findTarget, type Trust } from '../../packages/trust/src/index.ts'
+import { createTrust, findTarget, type Trust } from '../../../blocks/trust/src/index.ts'
 import { forge, NOW } from './forge.ts'
 
 const repositories = JSON.parse(
-  readFileSync(new URL('../vectors/trust/notary.json', import.meta.url), 'utf8'),
+  readFileSync(new URL('../../vectors/trust/notary.json', import.meta.url), 'utf8'),
 ) as Readonly<Record<string, Readonly<Record<string, string>>>>
 const LICENSE = '9395bac6fccb26bcb55efb083d1b4b0fe72a1c25f959f056c016120b3bb56a62'
 

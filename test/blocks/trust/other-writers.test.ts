@@ -1,6 +1,6 @@
 import { constants, createHash, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
-import { createTrust, findTarget } from '../../packages/trust/src/index.ts'
+import { createTrust, findTarget } from '../../../blocks/trust/src/index.ts'
 import { createKey, DAY, type Forge, forge, NOW, type TestKey } from './forge.ts'
 
 const refreshed = async (made: Forge) => {

@@ -1,4 +1,4 @@
-import type { Json } from '../../packages/trust/src/index.ts'
+import type { Json } from '../../../blocks/trust/src/index.ts'
 
 /** A value that was read strictly, as `JSON.parse` gives it. */
 export function plainOf(value: Json): unknown {

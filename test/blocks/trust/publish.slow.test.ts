@@ -1,20 +1,20 @@
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { createNodeKey } from '@leastwise/identity/node/parts'
-import { unlockKeyWrapper } from '@leastwise/raftlog'
-import { systemRandom } from '@leastwise/tokens/node'
+import { createNodeKey } from 'leastwise/identity/node/parts'
+import { unlockKeyWrapper } from 'leastwise/raftlog'
+import { systemRandom } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
-import { admit, createTrust, findTarget, openTrust, type Task, type Trust } from '../../packages/trust/src/index.ts'
+import { clearWrapper } from '../../../blocks/mtls/src/key-file/key-file.ts'
+import { admit, createTrust, findTarget, openTrust, type Task, type Trust } from '../../../blocks/trust/src/index.ts'
 import {
   createPublisher,
   directorySource,
   openPublisher,
   type PublisherOptions,
   systemTrust,
-} from '../../packages/trust/src/node/index.ts'
-import { tempDir } from '../support/temp-dir.ts'
-import { VersionedKey } from '../support/versioned-key.ts'
+} from '../../../blocks/trust/src/node/index.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { VersionedKey } from '../../support/versioned-key.ts'
 
 const HOUR = 3_600_000
 const NODE = { zone: null }

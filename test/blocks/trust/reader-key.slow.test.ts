@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { openReaderKey } from '@leastwise/trust/node'
+import { openReaderKey } from 'leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
-import { createAgeKey } from '../../packages/trust/src/node/sealed/age.ts'
-import { formatReaderKey } from '../../packages/trust/src/node/sealed/reader-key.ts'
+import { createAgeKey } from '../../../blocks/trust/src/node/sealed/age.ts'
+import { formatReaderKey } from '../../../blocks/trust/src/node/sealed/reader-key.ts'
 import { createSealingZone } from './sealing-support.ts'
 
 const ROOT = 'ab'.repeat(32)

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { admit, createTrust, type Repository } from '../../packages/trust/src/index.ts'
-import { systemTrust } from '../../packages/trust/src/node/index.ts'
-import { type KeptSignature, withKeptSignatures } from '../../packages/trust/src/node/replaced-signatures.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { admit, createTrust, type Repository } from '../../../blocks/trust/src/index.ts'
+import { systemTrust } from '../../../blocks/trust/src/node/index.ts'
+import { type KeptSignature, withKeptSignatures } from '../../../blocks/trust/src/node/replaced-signatures.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 it('a stored repository of release 0.4 admits a replaced image only with the signature that a node has kept', async () => {
   const { now, image, kept, files } = JSON.parse(
-    readFileSync(new URL('../vectors/trust/replaced-image.json', import.meta.url), 'utf8'),
+    readFileSync(new URL('../../vectors/trust/replaced-image.json', import.meta.url), 'utf8'),
   ) as { now: number; image: string; kept: KeptSignature[]; files: Record<string, string> }
   const fetch = async (name: string) => await Promise.resolve(name in files ? Buffer.from(files[name]!) : null)
   const parts = { ...systemTrust({ file: join(tempDir(), 'seen'), source: { fetch } }), now: () => now }

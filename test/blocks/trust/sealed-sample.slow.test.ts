@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createTrust } from '@leastwise/trust'
-import { directorySource, openPublisher, openReaderKey, systemTrust } from '@leastwise/trust/node'
+import { createTrust } from 'leastwise/trust'
+import { directorySource, openPublisher, openReaderKey, systemTrust } from 'leastwise/trust/node'
 import { expect, it } from 'vitest'
-import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { clearWrapper } from '../../../blocks/mtls/src/key-file/key-file.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { writeFiles } from './sealing-support.ts'
 
 it('a stored directory of release 0.5 keeps the spelling of a name, and can recover a lost value', async () => {
-  const stored = JSON.parse(readFileSync(new URL('../vectors/trust/sealed-lost.json', import.meta.url), 'utf8')) as {
+  const stored = JSON.parse(readFileSync(new URL('../../vectors/trust/sealed-lost.json', import.meta.url), 'utf8')) as {
     now: number
     readerKey: string
     files: Record<string, string>

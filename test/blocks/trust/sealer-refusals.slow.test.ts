@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openPublisher } from '@leastwise/trust/node'
+import { openPublisher } from 'leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
-import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
-import { createAgeKey } from '../../packages/trust/src/node/sealed/age.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { clearWrapper } from '../../../blocks/mtls/src/key-file/key-file.ts'
+import { createAgeKey } from '../../../blocks/trust/src/node/sealed/age.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { createSealingZone } from './sealing-support.ts'
 
 describe('a publisher of sealed secrets', () => {

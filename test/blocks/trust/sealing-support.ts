@@ -1,16 +1,16 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node/internal'
-import { createTrust, type Repository } from '@leastwise/trust'
+import { clearWrapper } from '@leastwise/mtls/key-file/key-file.ts'
+import { createTrust, type Repository } from 'leastwise/trust'
 import {
   createPublisher,
   directorySource,
   openPublisher,
   type PublisherOptions,
   systemTrust,
-} from '@leastwise/trust/node'
-import { createAgeKey } from '../../packages/trust/src/node/sealed/age.ts'
-import { tempDir } from '../support/temp-dir.ts'
+} from 'leastwise/trust/node'
+import { createAgeKey } from '../../../blocks/trust/src/node/sealed/age.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 type Files = readonly (readonly [name: string, content: Uint8Array])[]
 

@@ -1,20 +1,20 @@
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node/internal'
-import { passphraseWrapper } from '@leastwise/raftlog/node'
-import { admit, createTrust, type Repository } from '@leastwise/trust'
-import { directorySource, openPublisher, openReaderKey, systemTrust } from '@leastwise/trust/node'
+import { clearWrapper } from '@leastwise/mtls/key-file/key-file.ts'
+import { passphraseWrapper } from 'leastwise/raftlog/node'
+import { admit, createTrust, type Repository } from 'leastwise/trust'
+import { directorySource, openPublisher, openReaderKey, systemTrust } from 'leastwise/trust/node'
 import { describe, expect, it, vi } from 'vitest'
-import { MAX_SECRET_BYTES } from '../../packages/secrets/src/limits.ts'
-import { openPublisher as openFromSources } from '../../packages/trust/src/node/open-publisher.ts'
-import { createAgeKey, decrypt, decryptIdentity } from '../../packages/trust/src/node/sealed/age.ts'
-import { copyData } from '../support/copy-data.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { openPublisher as openFromSources } from '../../../blocks/trust/src/node/open-publisher.ts'
+import { createAgeKey, decrypt, decryptIdentity } from '../../../blocks/trust/src/node/sealed/age.ts'
+import { MAX_SECRET_BYTES } from '../../../packages/secrets/src/limits.ts'
+import { copyData } from '../../support/copy-data.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { createSealingZone, writeFiles } from './sealing-support.ts'
 
 /** After this many further writes, each write of a publisher fails, as if its process had been killed. */
 const writes = vi.hoisted(() => ({ left: Infinity }))
-vi.mock(import('../../packages/trust/src/node/publisher-files.ts'), async (original) => {
+vi.mock(import('../../../blocks/trust/src/node/publisher-files.ts'), async (original) => {
   const { replaceFile, ...others } = await original()
   return {
     ...others,
@@ -367,7 +367,7 @@ describe('a reader key', () => {
   })
 
   it('opens the stored directory of release 0.4', async () => {
-    const stored = JSON.parse(readFileSync(new URL('../vectors/trust/sealed.json', import.meta.url), 'utf8')) as {
+    const stored = JSON.parse(readFileSync(new URL('../../vectors/trust/sealed.json', import.meta.url), 'utf8')) as {
       now: number
       readerKey: string
       files: Record<string, string>

@@ -1,10 +1,10 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorCodeOf } from '@leastwise/base'
-import { clearWrapper } from '@leastwise/raftlog'
-import { createPublisher, openPublisher } from '@leastwise/trust/node'
+import { clearWrapper } from 'leastwise/raftlog'
+import { createPublisher, openPublisher } from 'leastwise/trust/node'
 import { expect, it, vi } from 'vitest'
-import { tempDir } from '../support/temp-dir.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 it('publishers of one directory take turns, so that a renewal undoes no revocation', async () => {
   const options = { directory: tempDir(), wrapper: clearWrapper }

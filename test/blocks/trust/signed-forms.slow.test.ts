@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
+import { clearWrapper } from '../../../blocks/mtls/src/key-file/key-file.ts'
 import {
   admit,
   createTrust,
@@ -9,16 +9,16 @@ import {
   findTarget,
   type JsonObject,
   type Task,
-} from '../../packages/trust/src/index.ts'
+} from '../../../blocks/trust/src/index.ts'
 import {
   createPublisher,
   directorySource,
   type SignableWork,
   systemTrust,
-} from '../../packages/trust/src/node/index.ts'
-import { manifestOf, sha256Of, startRegistry } from '../support/image-registry.ts'
-import { requires } from '../support/probes.ts'
-import { tempDir } from '../support/temp-dir.ts'
+} from '../../../blocks/trust/src/node/index.ts'
+import { manifestOf, sha256Of, startRegistry } from '../../support/image-registry.ts'
+import { requires } from '../../support/probes.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const command = ['/opt/shop']
 const fields: ExactFields = {
@@ -40,7 +40,7 @@ async function openRepository() {
 
 it('a stored repository of release 0.3 admits its functions, images and exact fields', async () => {
   const { now, image, files } = JSON.parse(
-    readFileSync(new URL('../vectors/trust/signed-work.json', import.meta.url), 'utf8'),
+    readFileSync(new URL('../../vectors/trust/signed-work.json', import.meta.url), 'utf8'),
   ) as { readonly now: number; readonly image: string; readonly files: Readonly<Record<string, string>> }
   const fetch = async (name: string) => await Promise.resolve(name in files ? Buffer.from(files[name]!) : null)
   const parts = { ...systemTrust({ file: join(tempDir(), 'seen'), source: { fetch } }), now: () => now }

@@ -4,9 +4,9 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { directorySource, httpSource } from '../../packages/trust/src/node/index.ts'
-import { requires } from '../support/probes.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { directorySource, httpSource } from '../../../blocks/trust/src/node/index.ts'
+import { requires } from '../../support/probes.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const text = (bytes: Uint8Array | null): string | null => (bytes === null ? null : Buffer.from(bytes).toString())
 

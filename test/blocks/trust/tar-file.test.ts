@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { readFromTar } from '../../packages/trust/src/node/tar-file.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { readFromTar } from '../../../blocks/trust/src/node/tar-file.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { tarEntry } from './tar-entry.ts'
 
 it('a tar file whose folder has a name of 65,000 letters is read quickly', async () => {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { createTrust, findTarget, openTrust } from '../../packages/trust/src/index.ts'
+import { createTrust, findTarget, openTrust } from '../../../blocks/trust/src/index.ts'
 import { createKey, DAY, type Forge, forge, NOW, type TestDelegation, type TestKey, type TestRole } from './forge.ts'
 
 interface Updater {

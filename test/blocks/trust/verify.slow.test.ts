@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
-import { createTrust, findTarget, openTrust, type Trust } from '../../packages/trust/src/index.ts'
+import { createTrust, findTarget, openTrust, type Trust } from '../../../blocks/trust/src/index.ts'
 import { createKey, DAY, type DialectName, type Forge, forge, NOW, type TestDelegation } from './forge.ts'
 
 const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824'

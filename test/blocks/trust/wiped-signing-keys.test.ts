@@ -1,9 +1,9 @@
-import { exportPrivateKey } from '@leastwise/identity/node/parts'
+import { exportPrivateKey } from 'leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
-import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
-import { signingKeys } from '../../packages/trust/src/node/signing-keys.ts'
-import { tempDir } from '../support/temp-dir.ts'
-import { watchBuffers } from '../support/watched-buffers.ts'
+import { clearWrapper } from '../../../blocks/mtls/src/key-file/key-file.ts'
+import { signingKeys } from '../../../blocks/trust/src/node/signing-keys.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { watchBuffers } from '../../support/watched-buffers.ts'
 
 it('a signing key stays in no buffer after it is saved and loaded', async () => {
   const directory = tempDir()

@@ -1,8 +1,8 @@
 import { readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { systemClock } from '@leastwise/base/node'
-import { createManualClock } from '@leastwise/secrets/node'
+import { systemClock } from 'leastwise/identity/node'
+import { createManualClock } from 'leastwise/secrets/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { BILL, pinFile, REPORT, signWork } from './work-check-support.ts'
 

@@ -1,10 +1,10 @@
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
-import type { MetadataSource } from '@leastwise/trust'
-import { directorySource, openWorkCheck, type WorkCheck, type WorkCheckOptions } from '@leastwise/trust/node'
+import type { MetadataSource } from 'leastwise/trust'
+import { directorySource, openWorkCheck, type WorkCheck, type WorkCheckOptions } from 'leastwise/trust/node'
 import { onTestFinished } from 'vitest'
-import { tempDir } from '../support/temp-dir.ts'
-import { collectWarnings } from '../support/warnings.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { collectWarnings } from '../../support/warnings.ts'
 import { createSealingZone } from './sealing-support.ts'
 
 export const REPORT = { command: ['/bin/report'] }

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { directorySource, openWorkCheck, type WorkToCheck } from '@leastwise/trust/node'
+import { directorySource, openWorkCheck, type WorkToCheck } from 'leastwise/trust/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { tempDir } from '../support/temp-dir.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { createSealingZone } from './sealing-support.ts'
 import { BILL, pinFile, REPORT, signWork, textsOf } from './work-check-support.ts'
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/raftlog'
-import { createTrust, openTrust } from '@leastwise/trust'
+import { clearWrapper } from 'leastwise/raftlog'
+import { createTrust, openTrust } from 'leastwise/trust'
 import {
   createPublisher,
   directorySource,
@@ -8,10 +8,10 @@ import {
   openPublisher,
   signTags,
   systemTrust,
-} from '@leastwise/trust/node'
-import { imageSignatures, resolveImage } from '@leastwise/trust/node/images'
+} from 'leastwise/trust/node'
+import { imageSignatures, resolveImage } from 'leastwise/trust/node/images'
 import { expect, it } from 'vitest'
-import { tempDir } from '../support/temp-dir.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const newOptions = () => ({ directory: join(tempDir(), 'trust'), wrapper: clearWrapper })
 

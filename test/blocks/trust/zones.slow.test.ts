@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { admit, type ExactFields, isBarredFromService, type TaskNode } from '@leastwise/trust'
+import { admit, type ExactFields, isBarredFromService, type TaskNode } from 'leastwise/trust'
 import { describe, expect, it } from 'vitest'
 import { createSealingZone } from './sealing-support.ts'
 

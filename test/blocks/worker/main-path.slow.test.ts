@@ -1,11 +1,11 @@
 import { existsSync, statfsSync } from 'node:fs'
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
-import { openSecrets, placeSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
+import { openSecrets, placeSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { closedAtEnd, listen } from '../../identity/blocks/support.ts'
 import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
+import { closedAtEnd, listen } from '../machine/support.ts'
 import { addNode, fileOf, openCluster, readAnswer, startReceiver } from './support.ts'
 
 const TMPFS_MAGIC = 0x0102_1994

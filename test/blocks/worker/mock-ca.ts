@@ -1,16 +1,11 @@
-import {
-  type BlockEvent,
-  LIST_WATCH,
-  type ListWatch,
-  memoryStore,
-  SECRETS_LINK,
-  type SecretsLink,
-} from '@leastwise/base/node'
-import { createManualClock } from '@leastwise/secrets/node'
+import { LIST_WATCH, type ListWatch } from '@leastwise/server/protocol/list-watch.ts'
+import { SECRETS_LINK, type SecretsLink } from '@leastwise/storage/block/block-links.ts'
+import { type BlockEvent, memoryStore } from 'leastwise/identity/node'
+import { createManualClock } from 'leastwise/secrets/node'
 import { onTestFinished, vi } from 'vitest'
-import { decodeAnswer } from '../../../packages/secrets/src/node/protocol/answer.ts'
-import { openSecrets } from '../../../packages/secrets/src/node/server/open-secrets.ts'
-import { newKey } from '../../base/node/block-state/support.ts'
+import { openSecrets } from '../../../blocks/server/src/open-secrets.ts'
+import { decodeAnswer } from '../../../packages/secrets/src/wire/answer.ts'
+import { newKey } from '../storage/state/support.ts'
 import { mockListWatch } from './mock-links.ts'
 import { readAnswer } from './support.ts'
 

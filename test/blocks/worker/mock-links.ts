@@ -1,4 +1,5 @@
-import { type IdentityLink, LINK_VERSION, type ListWatch } from '@leastwise/base/node'
+import type { ListWatch } from '@leastwise/server/protocol/list-watch.ts'
+import { type IdentityLink, LINK_VERSION } from '@leastwise/storage/block/block-links.ts'
 
 /** Returns the link of an identity whose other members do nothing. */
 export const mockIdentityLink = (members: Partial<IdentityLink>): IdentityLink =>

@@ -1,9 +1,14 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { globalAgent } from 'node:https'
-import { IDENTITY_LINK, type IdentityLink, SECRETS_LINK, type SecretsLink } from '@leastwise/base/node'
-import { createCsr } from '@leastwise/identity'
-import { type Ca, createNodeKey, type Identity, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
+import {
+  IDENTITY_LINK,
+  type IdentityLink,
+  SECRETS_LINK,
+  type SecretsLink,
+} from '@leastwise/storage/block/block-links.ts'
+import { createCsr } from 'leastwise/identity'
+import { type Ca, createNodeKey, type Identity, memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
 import {
   openSecrets,
   type ReceivedTask,
@@ -11,13 +16,13 @@ import {
   type ReceiveSecretsOptions,
   receiveSecrets,
   type StartingTask,
-} from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+} from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { onTestFinished } from 'vitest'
-import { decodeAnswer } from '../../../packages/secrets/src/node/protocol/answer.ts'
-import { closedAtEnd } from '../../identity/blocks/support.ts'
+import { decodeAnswer } from '../../../packages/secrets/src/wire/answer.ts'
 import { testStore } from '../../support/test-store.ts'
 import { until } from '../../support/until.ts'
+import { closedAtEnd } from '../machine/support.ts'
 import { mockIdentityLink } from './mock-links.ts'
 
 let count = 0

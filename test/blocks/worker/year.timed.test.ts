@@ -1,11 +1,11 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { type CaGrant, memoryStore, openCa } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { type CaGrant, memoryStore, openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { HOUR, runningClock } from '../../identity/blocks/running-clock.ts'
-import { newCsr } from '../../identity/blocks/support.ts'
+import { HOUR, runningClock } from '../machine/running-clock.ts'
+import { newCsr } from '../machine/support.ts'
 
 const [DAYS, QUARTER, ROUNDS_A_DAY] = [364, 91, 4]
 const ROUND_MS = 2.5 * HOUR

@@ -12,14 +12,14 @@ import {
   encodeSigned,
   encodeText,
 } from '../../../packages/identity/src/der/writer.ts'
-import { systemVerifier as verifier } from '../../../packages/identity/src/node/keys/signer.ts'
+import { systemVerifier as verifier } from '../../../packages/identity/src/node/signer.ts'
 import { pemInFile } from '../../../packages/identity/src/pem/pem-file.ts'
 import { parseCsr, verifyCsr } from '../../../packages/identity/src/request/csr.ts'
 import { parseCertificateChain } from '../../../packages/identity/src/verifying/chain.ts'
 import { parseTrustBundle } from '../../../packages/identity/src/verifying/trust-bundle.ts'
 import { verifyPeerSync } from '../../../packages/identity/src/verifying/verify.ts'
 import { verifyPathSync } from '../../../packages/identity/src/verifying/verify-path.ts'
-import * as forged from '../../identity/support/forge.ts'
+import * as forged from '../../packages/identity/support/forge.ts'
 import { splitDer } from '../mutate.ts'
 import { CLUSTER_ID, certify, certifyManager, fixedSigner, type Holder, NOW, ROOT } from '../pki.ts'
 import { attempt, isSame, type Targets } from '../target.ts'

@@ -1,7 +1,7 @@
 // The records and the stored keys of an envelope.
 import { ok } from 'node:assert'
+import { nodeCipherSuite, systemRandom } from '../../../blocks/entries/src/raftlog-node.ts'
 import { openEnvelope } from '../../../packages/raftlog/src/index.ts'
-import { nodeCipherSuite, systemRandom } from '../../../packages/raftlog/src/node/index.ts'
 import { anyFormat, type Format, isSame, readVector, type Targets } from '../target.ts'
 
 interface Sample extends Record<'clusterId' | 'keys' | 'logId' | 'unlockKey', string> {

@@ -1,7 +1,7 @@
 // What a worker of the blocks gets from its manager.
 import { ok } from 'node:assert'
 import { createHold } from '../../../packages/secrets/src/hold/hold.ts'
-import { decodeAnswer, encodeAnswer } from '../../../packages/secrets/src/node/protocol/answer.ts'
+import { decodeAnswer, encodeAnswer } from '../../../packages/secrets/src/wire/answer.ts'
 import { readVector, type Targets } from '../target.ts'
 
 export const secretTargets: Targets = {

@@ -9,11 +9,11 @@ import {
   generateUnlockKey,
   memoryStore,
   openCa,
-} from '@leastwise/identity/node'
-import { issueCertificate, parseCertificate, parseCertificateChain } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node'
+import { issueCertificate, parseCertificate, parseCertificateChain } from 'leastwise/identity/parts'
 import * as undici from 'undici'
 import { expect, vi } from 'vitest'
-import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
+import { localAuthority } from '../../../blocks/external/src/ca/signing-authority.ts'
 import { collectWarnings } from '../../support/warnings.ts'
 import { entry } from '../support/catalogue.ts'
 import { ca as authority, HOUR_MS, manager, newId, ports, root, rootKey, worker } from '../support/cluster.ts'

@@ -4,10 +4,10 @@ import { createServer as createHttpsServer } from 'node:https'
 import { PassThrough } from 'node:stream'
 import { type ConnectionOptions, connect, createServer, type TLSSocket, type TlsOptions } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
-import { hotTls, systemClock } from '@leastwise/identity/node/parts'
+import { hotTls, systemClock } from 'leastwise/identity/node/parts'
 import * as undici from 'undici'
 import { expect } from 'vitest'
-import { issueOperatorCertificate } from '../../../packages/identity/src/operator/issue-operator.ts'
+import { issueOperatorCertificate } from '../../../blocks/membership/src/operator/issue-operator.ts'
 import { entry, pure } from '../support/catalogue.ts'
 import {
   ca,

@@ -1,5 +1,5 @@
 import { webcrypto } from 'node:crypto'
-import { goodAnswer, URL_1 } from '../../identity/support/external-support.ts'
+import { goodAnswer, URL_1 } from '../../blocks/external/support/external-support.ts'
 import { entry, pure } from '../support/catalogue.ts'
 import {
   ca,

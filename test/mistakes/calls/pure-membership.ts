@@ -1,4 +1,4 @@
-import { addKeyLink } from '../../../packages/identity/src/recovery/key-links.ts'
+import { addKeyLink } from '../../../blocks/membership/src/recovery/key-links.ts'
 import { pure } from '../support/catalogue.ts'
 import { clusterId, delegated, digest, manager, now, ports, trust, worker } from '../support/cluster.ts'
 import {

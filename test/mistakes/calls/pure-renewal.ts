@@ -1,4 +1,4 @@
-import { createSchedule, dueRenewals } from '@leastwise/identity/parts'
+import { createSchedule, dueRenewals } from 'leastwise/identity/parts'
 import { entry, pure } from '../support/catalogue.ts'
 import { HOUR_MS, now, signal, worker } from '../support/cluster.ts'
 

@@ -1,4 +1,4 @@
-import { generateUnlockKey, type Journal, memoryStore, type Store } from '@leastwise/raftlog/node'
+import { generateUnlockKey, type Journal, memoryStore, type Store } from 'leastwise/raftlog/node'
 import { expect } from 'vitest'
 import { entry } from '../support/catalogue.ts'
 import { bytesOf, data, isSecret, newPath } from '../support/logs.ts'

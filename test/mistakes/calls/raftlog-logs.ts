@@ -1,5 +1,5 @@
-import { generateUnlockKey } from '@leastwise/raftlog/node'
-import { type KeyWrapper, memoryAnchor, type RollbackAnchor, type SealedLog } from '@leastwise/raftlog/parts'
+import { generateUnlockKey } from 'leastwise/raftlog/node'
+import { type KeyWrapper, memoryAnchor, type RollbackAnchor, type SealedLog } from 'leastwise/raftlog/parts'
 import { expect } from 'vitest'
 import { entry, pure } from '../support/catalogue.ts'
 import type { Host } from '../support/entry.ts'

@@ -1,5 +1,5 @@
-import { Secret, type SecretCatalogueEvent } from '@leastwise/secrets/parts'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { Secret, type SecretCatalogueEvent } from 'leastwise/secrets/parts'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect } from 'vitest'
 import { pure } from '../support/catalogue.ts'
 import { now, signal } from '../support/cluster.ts'

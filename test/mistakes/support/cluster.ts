@@ -1,8 +1,8 @@
 // A CA and three nodes, made with the pure calls.
-import * as node from '@leastwise/identity/node/parts'
-import * as identity from '@leastwise/identity/parts'
-import { createId } from '@leastwise/tokens/parts'
-import { emptyEvictionSet, withEvictions } from '../../../packages/identity/src/eviction/eviction-set.ts'
+import * as node from 'leastwise/identity/node/parts'
+import * as identity from 'leastwise/identity/parts'
+import { createId } from 'leastwise/tokens/parts'
+import { emptyEvictionSet, withEvictions } from '../../../blocks/membership/src/eviction/eviction-set.ts'
 import { refuse } from './mistakes.ts'
 
 export const HOUR_MS = 3_600_000

@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import type { Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
-import { type CaOptions, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { type CaOptions, memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { onTestFinished } from 'vitest'
 
 const NO_TEXT = { toString: 1, valueOf: 1 }

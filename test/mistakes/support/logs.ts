@@ -1,8 +1,8 @@
 // What the entries for logs, keys and backups share.
 import { join } from 'node:path'
-import { fileKeyStore, nodeCipherSuite, systemClock, systemRandom } from '@leastwise/raftlog/node/parts'
-import { unlockKeyWrapper } from '@leastwise/raftlog/parts'
-import { dataKeyCache } from '../../../packages/raftlog/src/node/keys/data-key-cache.ts'
+import { fileKeyStore, nodeCipherSuite, systemClock, systemRandom } from 'leastwise/raftlog/node/parts'
+import { unlockKeyWrapper } from 'leastwise/raftlog/parts'
+import { dataKeyCache } from '../../../blocks/log/src/keys/data-key-cache.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { SECRET } from './entry.ts'
 import { port } from './values.ts'

@@ -1,8 +1,8 @@
 // What the entries of identity's pure calls need beside the cluster.
-import { createNodeKey } from '@leastwise/identity/node/parts'
-import * as identity from '@leastwise/identity/parts'
-import { issueOperatorCertificate } from '../../../packages/identity/src/operator/issue-operator.ts'
-import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
+import { createNodeKey } from 'leastwise/identity/node/parts'
+import * as identity from 'leastwise/identity/parts'
+import { crossSignRoot } from '../../../blocks/external/src/ca/cross-sign.ts'
+import { issueOperatorCertificate } from '../../../blocks/membership/src/operator/issue-operator.ts'
 import { ca, clusterId, DAY_MS, newId, now, ports, random, root, rootKey, verifier, worker } from './cluster.ts'
 
 export const nextKey = createNodeKey()

@@ -1,6 +1,6 @@
-import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { onTestFinished } from 'vitest'
 import { listen, respond } from './network.ts'
 

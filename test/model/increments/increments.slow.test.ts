@@ -1,4 +1,4 @@
-import { openSecrets, receiveSecrets } from '@leastwise/secrets/node'
+import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
 import { expect, it } from 'vitest'
 import { requires } from '../../support/probes.ts'
 import { CASES, compareTwins } from './twins.ts'

@@ -1,8 +1,8 @@
-import { generateUnlockKey, memoryStore, openJournal } from '@leastwise/raftlog/node'
 import * as fc from 'fast-check'
 import { produce } from 'immer'
+import { generateUnlockKey, memoryStore, openJournal } from 'leastwise/raftlog/node'
 import { expect, it } from 'vitest'
-import { givenDeciderWarnings } from '../../../packages/raftlog/src/node/app-state/decider-warnings.ts'
+import { givenDeciderWarnings } from '../../../blocks/log/src/app-state/decider-warnings.ts'
 import { collectWarnings } from '../../support/warnings.ts'
 import { createDecider, emptyForum, expectedAfter, type ForumEvent, RESETS, type Style, UPDATES } from './reducers.ts'
 

@@ -2,12 +2,12 @@
 // `docs/contributing/tests.md` has the rule.
 
 import { join } from 'node:path'
-import { createCsr } from '@leastwise/identity'
-import { createNodeKey, memoryStore, openCa } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { createCsr } from 'leastwise/identity'
+import { createNodeKey, memoryStore, openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { addNode, readAnswer } from '../../secrets/node/support.ts'
+import { addNode, readAnswer } from '../../blocks/worker/support.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 

@@ -1,7 +1,7 @@
 // Runs one program on both sides of each size or count at which a journal changes its way.
 // `docs/contributing/tests.md` has the rule.
 
-import { generateUnlockKey, memoryStore, openJournal } from '@leastwise/raftlog/node'
+import { generateUnlockKey, memoryStore, openJournal } from 'leastwise/raftlog/node'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { collectWarnings } from '../../support/warnings.ts'

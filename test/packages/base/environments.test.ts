@@ -2,9 +2,9 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { syncFile } from '../../packages/base/src/node/platform.ts'
-import { isError, isPromise, plainClassOf } from '../../packages/base/src/realms.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { syncFile } from '../../../packages/base/src/node/platform.ts'
+import { isError, isPromise, plainClassOf } from '../../../packages/base/src/realms.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const foreign = (source: string): object => runInNewContext(`(${source})`) as object
 

@@ -1,21 +1,23 @@
 import { createPublicKey } from 'node:crypto'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { openSigner } from '@leastwise/identity/node/given-key.ts'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { parseCsr } from '@leastwise/identity/request/csr.ts'
 import {
   type Certificate,
   createCsr,
   DEFAULT_LIFETIME_MS,
   issueCertificate,
   openAuthority,
-  parseCertificate,
   parseClusterId,
-  parseCsr,
   parseNodeId,
   type Role,
-} from '@leastwise/identity/internal'
-import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
-import { createRoot } from '@leastwise/identity/x509'
+} from 'leastwise/identity'
+import { createRoot } from 'leastwise/identity/x509'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { parseNodeSubject } from '../../packages/identity/src/certificate/node-identity.ts'
-import { seededRandom } from '../support/seeded-random.ts'
+import { parseNodeSubject } from '../../../packages/identity/src/certificate/node-identity.ts'
+import { seededRandom } from '../../support/seeded-random.ts'
 
 // Caches, lazy fields and templates must never change a result. These tests cover the cases in which they could.
 

@@ -1,4 +1,4 @@
-import type { Reference } from '@leastwise/secrets/parts'
+import type { Reference } from '@leastwise/secrets/reference.ts'
 
 /** Writes a reference to a secret in its canonical form. */
 export function formatReference({ source, target, uid, gid, mode, version }: Reference): string {

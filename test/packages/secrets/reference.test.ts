@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { MAX_REFERENCE_LENGTH, MAX_TARGET_BYTES, parseReference } from '../../packages/secrets/src/reference.ts'
-import vectors from '../vectors/secrets/references.json' with { type: 'json' }
+import { MAX_REFERENCE_LENGTH, MAX_TARGET_BYTES, parseReference } from '../../../packages/secrets/src/reference.ts'
+import vectors from '../../vectors/secrets/references.json' with { type: 'json' }
 import { formatReference } from './format-reference.ts'
 
 describe('parseReference', () => {

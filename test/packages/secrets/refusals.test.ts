@@ -1,6 +1,6 @@
 // Each limit at its bound, and each check where no other check stands behind it.
+import type { AssignedTask } from '@leastwise/secrets/assignments/assignment-set.ts'
 import {
-  type AssignedTask,
   type AssignmentSet,
   decodeAssignmentSet,
   encodeAssignmentSet,
@@ -9,16 +9,16 @@ import {
   planDelivery,
   Secret,
   secretCatalogue,
-} from '@leastwise/secrets/parts'
+} from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import {
   checkSet,
   MAX_CHANGES,
   MAX_CURSOR_LENGTH,
   MAX_TASK_SECRETS,
-} from '../../packages/secrets/src/assignments/assignment-set.ts'
-import { checkReach } from '../../packages/secrets/src/catalogue/reach.ts'
-import { checkFiles } from '../../packages/secrets/src/delivery/delivery-plan.ts'
+} from '../../../packages/secrets/src/assignments/assignment-set.ts'
+import { checkReach } from '../../../packages/secrets/src/catalogue/reach.ts'
+import { checkFiles } from '../../../packages/secrets/src/delivery/delivery-plan.ts'
 import {
   checkId,
   checkLabels,
@@ -27,21 +27,21 @@ import {
   MAX_LABELS,
   MAX_REACH,
   MAX_SECRET_BYTES,
-} from '../../packages/secrets/src/limits.ts'
+} from '../../../packages/secrets/src/limits.ts'
 import {
   MAX_PROC_TEXT_LENGTH,
   parseExitCode,
   parseMountInfo,
   parseProcessStat,
   parseSwaps,
-} from '../../packages/secrets/src/linux/proc-text.ts'
+} from '../../../packages/secrets/src/linux/proc-text.ts'
 import {
   checkOwnership,
   MAX_OWNER_ID,
   MAX_REFERENCE_LENGTH,
   MAX_REFERENCES,
   parseReference,
-} from '../../packages/secrets/src/reference.ts'
+} from '../../../packages/secrets/src/reference.ts'
 
 const value = Secret.copyOf(Uint8Array.of(1, 2))
 const owner = { uid: null, gid: null, mode: 0o400 }

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { MAX_SECRET_NAME_LENGTH } from '../../packages/secrets/src/limits.ts'
-import { parseSecretName } from '../../packages/secrets/src/secret-name.ts'
+import { MAX_SECRET_NAME_LENGTH } from '../../../packages/secrets/src/limits.ts'
+import { parseSecretName } from '../../../packages/secrets/src/secret-name.ts'
 
 describe('parseSecretName', () => {
   it.each(['a', 'Z', '0', 'db-password', 'a.b_c-9', 'a--b', 'a'.repeat(MAX_SECRET_NAME_LENGTH)])('takes %s', (name) => {

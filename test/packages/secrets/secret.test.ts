@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { inspect } from 'node:util'
-import { Secret } from '@leastwise/secrets'
+import { Secret } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 
 const MARK = 'hunter2-marked'

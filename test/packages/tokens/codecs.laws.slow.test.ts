@@ -1,16 +1,10 @@
-import {
-  createId,
-  formatUnlockKey,
-  parseJoinToken,
-  parseUnlockKey,
-  TokenError,
-  TokenSecret,
-  UnlockKey,
-} from '@leastwise/tokens/internal'
+import { parseJoinToken } from '@leastwise/tokens/join-token.ts'
+import { parseUnlockKey } from '@leastwise/tokens/unlock-key.ts'
 import * as fc from 'fast-check'
+import { createId, formatUnlockKey, TokenError, TokenSecret, UnlockKey } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { parseId } from '../../packages/tokens/src/id.ts'
-import { codePoint } from '../support/code-point.ts'
+import { parseId } from '../../../packages/tokens/src/id.ts'
+import { codePoint } from '../../support/code-point.ts'
 import { formatJoinToken } from './format-join-token.ts'
 import { engineVectors, joinTokenVectors, toHex } from './vectors.ts'
 

@@ -1,4 +1,4 @@
-import { TOKEN_ERROR_CODES, TokenError } from '@leastwise/tokens'
+import { TOKEN_ERROR_CODES, TokenError } from 'leastwise/tokens'
 import { expect, it } from 'vitest'
 
 it('a TokenError has its code, its details and its cause', () => {

@@ -1,4 +1,5 @@
-import { createJoinToken, type JoinToken, type JoinTokenParts } from '@leastwise/tokens/parts'
+import { createJoinToken, type JoinTokenParts } from '@leastwise/tokens/join-token.ts'
+import type { JoinToken } from 'leastwise/tokens'
 
 /** Returns the text of the join token that has this digest and this secret. */
 export function formatJoinToken({ trustDigest, secret }: JoinTokenParts): JoinToken {

@@ -1,7 +1,7 @@
-import { createId } from '@leastwise/tokens/parts'
+import { createId } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { parseId } from '../../packages/tokens/src/id.ts'
-import { seededRandom } from '../support/seeded-random.ts'
+import { parseId } from '../../../packages/tokens/src/id.ts'
+import { seededRandom } from '../../support/seeded-random.ts'
 import { engineVectors, fromHex, idVectors } from './vectors.ts'
 
 describe('createId', () => {

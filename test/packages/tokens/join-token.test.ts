@@ -1,7 +1,8 @@
 import { MAX_JOIN_TOKEN_CHARS } from '@leastwise/base'
-import { createJoinToken, parseJoinToken, TokenError, TokenSecret } from '@leastwise/tokens/internal'
+import { createJoinToken, parseJoinToken } from '@leastwise/tokens/join-token.ts'
+import { TokenError, TokenSecret } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../support/seeded-random.ts'
+import { seededRandom } from '../../support/seeded-random.ts'
 import { formatJoinToken } from './format-join-token.ts'
 import { engineVectors, fromHex, joinTokenVectors, toHex } from './vectors.ts'
 

@@ -1,7 +1,9 @@
 import { inspect } from 'node:util'
-import { findLeaks, parseJoinToken, parseUnlockKey, redact } from '@leastwise/tokens/internal'
+import { parseJoinToken } from '@leastwise/tokens/join-token.ts'
+import { parseUnlockKey } from '@leastwise/tokens/unlock-key.ts'
+import { findLeaks, redact } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { createLeakScanner } from '../../packages/tokens/src/extras/leak-scanner/leak-scanner.ts'
+import { createLeakScanner } from '../../../packages/tokens/src/leaks/leak-scanner.ts'
 import {
   DIGEST,
   KEYS,

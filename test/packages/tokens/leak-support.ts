@@ -1,5 +1,7 @@
-import { splitUnlockKey } from '@leastwise/raftlog'
-import { type Leak, parseJoinToken, parseUnlockKey } from '@leastwise/tokens/internal'
+import { parseJoinToken } from '@leastwise/tokens/join-token.ts'
+import { parseUnlockKey } from '@leastwise/tokens/unlock-key.ts'
+import { splitUnlockKey } from 'leastwise/raftlog'
+import type { Leak } from 'leastwise/tokens'
 import { engineVectors, joinTokenVectors, toHex, unlockKeyVectors } from './vectors.ts'
 
 export const TOKENS: readonly string[] = [

@@ -8,7 +8,7 @@ import {
   put,
   remove,
   values,
-} from '../../packages/tokens/src/persistent-map.ts'
+} from '../../../packages/tokens/src/persistent-map.ts'
 
 // Short keys of two letters include the empty key, keys that are prefixes of others, and long common prefixes.
 const name = fc.string({ unit: fc.constantFrom('a', '0'), maxLength: 5 })

@@ -1,5 +1,7 @@
-import { createCsr, selfSignedRoot } from '@leastwise/identity'
-import { createNodeKey, systemPorts } from '@leastwise/identity/node'
+import { generateUnlockKey } from '@leastwise/base/node/unlock-key.ts'
+import { createNodeKey } from '@leastwise/identity/node/signer.ts'
+import { systemPorts } from '@leastwise/identity/node/system-ports.ts'
+import { createCsr, selfSignedRoot } from 'leastwise/identity'
 import {
   formatUnlockKey,
   mintJoinToken,
@@ -8,10 +10,9 @@ import {
   redeemJoinToken,
   tokenRegistry,
   verifyTrustBundle,
-} from '@leastwise/tokens'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+} from 'leastwise/tokens'
 import { expect, it } from 'vitest'
-import { MESSY_FILES } from '../support/messy-files.ts'
+import { MESSY_FILES } from '../../support/messy-files.ts'
 
 const { initial, evolve } = tokenRegistry
 const { pem } = await selfSignedRoot(createNodeKey(), systemPorts)

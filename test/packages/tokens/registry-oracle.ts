@@ -1,4 +1,5 @@
-import type { Id, Role, TokenCommand, TokenErrorCode, TokenHash, TokenRecord } from '@leastwise/tokens/parts'
+import type { TokenHash } from '@leastwise/tokens/token-hash.ts'
+import type { Id, Role, TokenCommand, TokenErrorCode, TokenRecord } from 'leastwise/tokens'
 
 // A model of the registry that is as simple as possible: one list, which is changed in place and searched in order.
 

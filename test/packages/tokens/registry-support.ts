@@ -1,13 +1,7 @@
 import { createHash } from 'node:crypto'
-import {
-  type MintToken,
-  type RedeemToken,
-  type TokenCommand,
-  type TokenEvent,
-  type TokenHash,
-  type TokenRegistry,
-  tokenRegistry,
-} from '@leastwise/tokens/parts'
+import type { MintToken, RedeemToken } from '@leastwise/tokens/registry/registry.ts'
+import type { TokenHash } from '@leastwise/tokens/token-hash.ts'
+import { type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from 'leastwise/tokens'
 
 export const NOW: number = Date.UTC(2026, 10, 21, 12)
 export const MINUTE = 60_000

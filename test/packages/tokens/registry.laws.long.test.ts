@@ -1,14 +1,13 @@
+import { findToken, redemptionOf } from '@leastwise/tokens/registry/state.ts'
+import * as fc from 'fast-check'
 import {
-  findToken,
   listTokens,
-  redemptionOf,
   type TokenCommand,
   TokenError,
   type TokenEvent,
   type TokenRegistry,
   tokenRegistry,
-} from '@leastwise/tokens/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/tokens'
 import { expect, it } from 'vitest'
 import { RegistryOracle } from './registry-oracle.ts'
 import { applyAll, DAY, hash, id, key, MINUTE, mint, NOW, nodeId, redeem } from './registry-support.ts'

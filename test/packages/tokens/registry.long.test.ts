@@ -1,12 +1,5 @@
-import {
-  findToken,
-  listTokens,
-  redemptionOf,
-  type TokenCommand,
-  type TokenError,
-  type TokenEvent,
-  tokenRegistry,
-} from '@leastwise/tokens/parts'
+import { findToken, redemptionOf } from '@leastwise/tokens/registry/state.ts'
+import { listTokens, type TokenCommand, type TokenError, type TokenEvent, tokenRegistry } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
 import {
   EXHAUSTED_KEPT_MS,
@@ -15,7 +8,7 @@ import {
   MAX_TOKEN_USES,
   MAX_TOKENS,
   MIN_REDEMPTIONS_REMEMBERED,
-} from '../../packages/tokens/src/limits.ts'
+} from '../../../packages/tokens/src/limits.ts'
 import { after, applyAll, DAY, hash, id, key, MINUTE, mint, NOW, next, nodeId, redeem } from './registry-support.ts'
 
 const { decide, evolve, initial } = tokenRegistry

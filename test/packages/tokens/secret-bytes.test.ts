@@ -1,22 +1,22 @@
 import { inspect } from 'node:util'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import * as strict from '@leastwise/tokens/internal'
-import { systemDigest } from '@leastwise/tokens/node'
+import { createJoinToken } from '@leastwise/tokens/join-token.ts'
+import { hashTokenSecret } from '@leastwise/tokens/token-hash.ts'
+import { trustDigestOf } from '@leastwise/tokens/trust-digest.ts'
 import {
-  createJoinToken,
   createUnlockKey,
   formatUnlockKey,
-  hashTokenSecret,
   parseJoinToken,
   parseUnlockKey,
   TokenError,
   TokenSecret,
   tokenRegistry,
-  trustDigestOf,
   UnlockKey,
-} from '@leastwise/tokens/parts'
+} from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../support/seeded-random.ts'
-import { thrownBy } from '../support/thrown-by.ts'
+import { seededRandom } from '../../support/seeded-random.ts'
+import { thrownBy } from '../../support/thrown-by.ts'
 import { toHex } from './vectors.ts'
 
 // The tests search the output for these marked bytes, in every form in which they could leak.

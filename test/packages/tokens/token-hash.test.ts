@@ -1,7 +1,8 @@
-import { systemDigest } from '@leastwise/tokens/node'
-import { hashTokenSecret, TokenSecret } from '@leastwise/tokens/parts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { hashTokenSecret } from '@leastwise/tokens/token-hash.ts'
+import { TokenSecret } from 'leastwise/tokens'
 import { expect, it } from 'vitest'
-import { hashPublicKey } from '../../packages/tokens/src/token-hash.ts'
+import { hashPublicKey } from '../../../packages/tokens/src/token-hash.ts'
 import { fromHex, tokenHashVectors } from './vectors.ts'
 
 it.each(tokenHashVectors)('the hash of secret $secretHex is $hash', ({ secretHex, hash }) => {

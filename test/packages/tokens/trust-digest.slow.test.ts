@@ -1,5 +1,6 @@
-import { systemDigest } from '@leastwise/tokens/node'
-import { parseJoinToken, TokenError, trustDigestOf, verifyTrustBundle } from '@leastwise/tokens/parts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { trustDigestOf } from '@leastwise/tokens/trust-digest.ts'
+import { parseJoinToken, TokenError, verifyTrustBundle } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
 import { engineVectors, toHex } from './vectors.ts'
 

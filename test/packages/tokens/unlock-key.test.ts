@@ -1,7 +1,8 @@
-import { createUnlockKey, formatUnlockKey, parseUnlockKey, UnlockKey } from '@leastwise/tokens/internal'
+import { parseUnlockKey } from '@leastwise/tokens/unlock-key.ts'
+import { createUnlockKey, formatUnlockKey, UnlockKey } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { UNLOCK_KEY_BYTES } from '../../packages/tokens/src/unlock-key.ts'
-import { seededRandom } from '../support/seeded-random.ts'
+import { UNLOCK_KEY_BYTES } from '../../../packages/tokens/src/unlock-key.ts'
+import { seededRandom } from '../../support/seeded-random.ts'
 import { engineVectors, fromHex, toHex, unlockKeyVectors } from './vectors.ts'
 
 const KEY = 'SWMKEY-1-AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8'

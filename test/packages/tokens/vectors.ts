@@ -18,7 +18,7 @@ export interface JoinTokenVector {
 }
 
 const read = (name: string): unknown =>
-  JSON.parse(readFileSync(new URL(`../vectors/tokens/${name}.json`, import.meta.url), 'utf8'))
+  JSON.parse(readFileSync(new URL(`../../vectors/tokens/${name}.json`, import.meta.url), 'utf8'))
 
 export const engineVectors = read('docker-engine') as readonly EngineVector[]
 export const joinTokenVectors = read('join-tokens') as readonly JoinTokenVector[]

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
-import { createJoinToken, parseJoinToken } from '../../packages/tokens/src/parts.ts'
-import { seededRandom } from '../support/seeded-random.ts'
+import { createJoinToken, parseJoinToken } from '../../../blocks/entries/src/tokens-parts.ts'
+import { seededRandom } from '../../support/seeded-random.ts'
 
 const decoded = vi.hoisted((): Uint8Array[] => [])
 

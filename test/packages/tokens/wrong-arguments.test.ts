@@ -1,20 +1,19 @@
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
+import { createJoinToken } from '@leastwise/tokens/join-token.ts'
+import { findToken, redemptionOf } from '@leastwise/tokens/registry/state.ts'
+import { hashTokenSecret } from '@leastwise/tokens/token-hash.ts'
 import {
   createId,
-  createJoinToken,
   findLeaks,
-  findToken,
   formatUnlockKey,
-  hashTokenSecret,
   listTokens,
-  redemptionOf,
   TokenSecret,
   tokenRegistry,
   UnlockKey,
   verifyTrustBundle,
-} from '@leastwise/tokens/parts'
+} from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { parseId } from '../../packages/tokens/src/id.ts'
+import { parseId } from '../../../packages/tokens/src/id.ts'
 
 /** Passes a value that the compiler would refuse, as plain JavaScript can. */
 const wrong = (value: unknown): never => value as never

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { buildProgram, filesOf } from '../../support/build-program.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -30,8 +30,7 @@ describePeer('an example under libfaketime', needs('faketime'), () => {
     (file) => {
       const [cwd, runner] = [tempDir(), new URL('../support/monthly-test.mjs', import.meta.url).href]
       symlinkSync(join(import.meta.dirname, '../../../node_modules'), join(cwd, 'node_modules'))
-      for (const [name, text] of PURE)
-        writeFileSync(join(cwd, name), text.replaceAll("'leastwise/", "'@leastwise/").replace('node:test', runner))
+      for (const [name, text] of PURE) writeFileSync(join(cwd, name), text.replace('node:test', runner))
       const options = {
         cwd,
         env: { ...process.env, FAKETIME_NO_CACHE: '1' },

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { buildProgram, filesOf } from '../../support/build-program.ts'
 import { until } from '../../support/until.ts'

@@ -4,11 +4,11 @@ import { once } from 'node:events'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
-import { receiveSecrets } from '@leastwise/secrets/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
+import { receiveSecrets } from 'leastwise/secrets/node'
 import { expect, it, onTestFinished } from 'vitest'
+import { ANONYMOUS, send, V1 } from '../../blocks/machine/protocol/support.ts'
 import { blocks } from '../../docs/blocks.ts'
-import { ANONYMOUS, send, V1 } from '../../identity/blocks/protocol/support.ts'
 import { filesOf } from '../../support/build-program.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { freePort } from '../support/free-port.ts'
@@ -26,9 +26,7 @@ const step = (page: string, heading: string, at = 0): string => blocks(page.spli
 async function openProject(settings: NodeJS.ProcessEnv = {}) {
   const [cwd, ports] = [tempDir(), [await freePort(), await freePort(), await freePort()]]
   const adapt = (text: string): string =>
-    text
-      .replaceAll(/\b844([123])\b/g, (_port, last) => String(ports[Number(last) - 1]))
-      .replaceAll("'leastwise/", "'@leastwise/")
+    text.replaceAll(/\b844([123])\b/g, (_port, last) => String(ports[Number(last) - 1]))
   const write = (name: string, text: string): void => writeFileSync(join(cwd, name), adapt(text))
   for (const [name, text] of FILES) write(name, text)
   mkdirSync(join(cwd, 'node_modules'))

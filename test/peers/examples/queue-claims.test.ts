@@ -35,7 +35,7 @@ describePeer('workers of BullMQ that claim their tasks', needs('redis-server', '
     const [redisPort, claimPort] = [await freePort(), await freePort()]
     for (const [name, text] of [...filesOf('examples/queue'), ...FILES_OF_PAGE, ...SCENARIOS]) {
       const here = text.replaceAll('6379', `${redisPort}`).replaceAll('8444', `${claimPort}`)
-      writeFileSync(join(project, name), here.replaceAll("'leastwise/", "'@leastwise/"))
+      writeFileSync(join(project, name), here)
     }
     const redis = [program('redis-server'), '--bind', '127.0.0.1', '--port', `${redisPort}`, '--save', '']
     await using _redis = await startServer(redisPort, redis, project)

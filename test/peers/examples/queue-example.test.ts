@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join, resolve } from 'node:path'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { blocks } from '../../docs/blocks.ts'
 import { filesOf } from '../../support/build-program.ts'
@@ -66,7 +66,7 @@ describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEE
     const beforeRedis = await startRecorder(`127.0.0.1:${redisPort}`)
     for (const [name, text] of FILES) {
       const here = text.replace('127.0.0.1:8080', behindNginx.host).replace(':8443 ssl', `:${nginxPort} ssl`)
-      writeFileSync(join(project, name), here.replaceAll("'leastwise/", "'@leastwise/"))
+      writeFileSync(join(project, name), here)
     }
     const [openssl, ...request] = commandOf('openssl')
     execFileSync(openssl, request, { cwd: project, stdio: 'ignore' })

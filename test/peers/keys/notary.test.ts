@@ -1,7 +1,7 @@
 import { createPublicKey, generateKeyPairSync } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createNodeKey } from '@leastwise/identity/node'
+import { createNodeKey } from 'leastwise/identity/node'
 import {
   admit,
   createTrust,
@@ -10,12 +10,12 @@ import {
   openTrust,
   type Trust,
   type TrustParts,
-} from '@leastwise/trust'
-import { signTags, systemTrust } from '@leastwise/trust/node'
-import { imageSignatures } from '@leastwise/trust/node/images'
+} from 'leastwise/trust'
+import { signTags, systemTrust } from 'leastwise/trust/node'
+import { imageSignatures } from 'leastwise/trust/node/images'
 import { expect, it } from 'vitest'
+import { NOW, repositoryWithRules } from '../../blocks/trust/forge.ts'
 import { tempDir } from '../../support/temp-dir.ts'
-import { NOW, repositoryWithRules } from '../../trust/forge.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { useNotary } from '../support/notary.ts'
 

@@ -13,7 +13,7 @@ import {
   systemVerifier,
   type TokenSigner,
   type TokenWrappingKey,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   createCsr,
@@ -23,11 +23,11 @@ import {
   parseTrustDomain,
   selfSignedRoot,
   verifyPeer,
-} from '@leastwise/identity/parts'
-import { anyOf, type KeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
-import { createLog, fileKeyStore, openLog, webCryptoWrapper } from '@leastwise/raftlog/node/parts'
+} from 'leastwise/identity/parts'
+import { anyOf, type KeyWrapper, unlockKeyWrapper } from 'leastwise/raftlog'
+import { createLog, fileKeyStore, openLog, webCryptoWrapper } from 'leastwise/raftlog/node/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { P11Crypto, P11Package } from '../../../packages/identity/src/node/extras/hsm/p11-shape.ts'
+import type { P11Crypto, P11Package } from '../../../blocks/external/src/hsm/p11-shape.ts'
 import { keyWrapperContract } from '../../ports/key-wrapper.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testClusterId, testNodeId } from '../../support/test-authority.ts'
@@ -216,7 +216,7 @@ describePeer('a token of SoftHSM 2', reason, () => {
 
   it('gives the same key to the next process', () => {
     const code = `
-      import { openPkcs11 } from '@leastwise/identity/node/parts'
+      import { openPkcs11 } from 'leastwise/identity/node/parts'
       const token = await openPkcs11(JSON.parse(process.argv[1]))
       const signer = await token.openSigner({ label: 'root' })
       const signature = await signer.sign(new TextEncoder().encode('next'))

@@ -11,7 +11,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier as verifier,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   type CfsslUrl,
@@ -27,8 +27,8 @@ import {
   selfSignedRoot,
   verifyOperator,
   verifyPeer,
-} from '@leastwise/identity/parts'
-import { createRoot } from '@leastwise/identity/x509'
+} from 'leastwise/identity/parts'
+import { createRoot } from 'leastwise/identity/x509'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { signingAuthorityContract } from '../../ports/signing-authority.ts'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'

@@ -3,7 +3,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
-import { issueHostCertificate, openAuthority, selfSignedRoot } from '@leastwise/identity'
+import { issueHostCertificate, openAuthority, selfSignedRoot } from 'leastwise/identity'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -12,10 +12,9 @@ import {
   openCa,
   openIdentity,
   systemPorts,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { DOWN, openServer } from '../../identity/blocks/protocol/support.ts'
-import { newCsr } from '../../identity/blocks/support.ts'
+import { BINDS_NAMES, forgedCa } from '../../blocks/external/support/forged-ca.ts'
 import {
   HOST,
   type HostPair,
@@ -25,8 +24,9 @@ import {
   signPair,
   visit,
   watchPairs,
-} from '../../identity/hosts/support.ts'
-import { BINDS_NAMES, forgedCa } from '../../identity/support/forged-ca.ts'
+} from '../../blocks/machine/hosts/support.ts'
+import { DOWN, openServer } from '../../blocks/machine/protocol/support.ts'
+import { newCsr } from '../../blocks/machine/support.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { formerRelease, lacksFormerRelease } from '../support/former-release.ts'
 import { freePort } from '../support/free-port.ts'

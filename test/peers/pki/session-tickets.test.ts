@@ -2,17 +2,17 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { connect, type SecureVersion } from 'node:tls'
-import { clientContextOptions } from '@leastwise/identity/node/parts'
+import { clientContextOptions } from 'leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { identityOf } from '../../identity/support/tls-support.ts'
+import { identityOf } from '../../blocks/mtls/support/tls-support.ts'
 import { type TestCluster, type TestNode, testCluster } from '../../support/test-authority.ts'
 
 // A server process that turns tickets on, with the same keys as its neighbours, and says of each connection what it sees.
 const SERVER = `
 import { createInterface } from 'node:readline'
 import { createServer } from 'node:tls'
-import { evictionBook, notEvicted, parseCertificate, viewOf } from '@leastwise/identity/parts'
-import { createConnectionRegistry, peerOf, serverContextOptions } from '@leastwise/identity/node/parts'
+import { evictionBook, notEvicted, parseCertificate, viewOf } from 'leastwise/identity/parts'
+import { createConnectionRegistry, peerOf, serverContextOptions } from 'leastwise/identity/node/parts'
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
 const { privateKey, certificateChain, trustBundle, clusterId } = JSON.parse((await lines.next()).value)
 const identity = { privateKey: Buffer.from(privateKey, 'base64'), certificateChain, trustBundle }

@@ -23,7 +23,7 @@ describePeer('three servers that create the keys of 40 tenants in PostgreSQL', n
     const options = { cwd: tempDir(), env: { DATABASE_URL: (await postgres.createDatabase()).url }, timeout: 100_000 }
     symlinkSync(join(ROOT, 'node_modules'), join(options.cwd, 'node_modules'))
     for (const file of FILES) {
-      const text = readFileSync(join(ROOT, file), 'utf8').replaceAll("'leastwise/", "'@leastwise/")
+      const text = readFileSync(join(ROOT, file), 'utf8')
       writeFileSync(join(options.cwd, basename(file)), text)
     }
     const server = async (...args: string[]): Promise<unknown> =>

@@ -5,12 +5,12 @@ import {
   openIdentity,
   postgresStore,
   type Store,
-} from '@leastwise/identity/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
-import { ANONYMOUS, send, V1, watchWarnings } from '../../identity/blocks/protocol/support.ts'
-import { closedAtEnd, listen, testMachine } from '../../identity/blocks/support.ts'
+import { ANONYMOUS, send, V1, watchWarnings } from '../../blocks/machine/protocol/support.ts'
+import { closedAtEnd, listen, testMachine } from '../../blocks/machine/support.ts'
 import { until } from '../../support/until.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { startPostgres } from '../support/postgres.ts'

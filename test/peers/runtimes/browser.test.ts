@@ -4,17 +4,23 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { createCsr, parseCsr, verifyCsr } from '@leastwise/identity'
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
-import { nodeCipherSuite, systemRandom } from '@leastwise/raftlog/node'
-import { combineShares, unlockKeyWrapper, verifyBackup } from '@leastwise/raftlog/parts'
-import { assignmentsOf, completeSet, encodeAssignmentSet } from '@leastwise/secrets'
-import { systemDigest } from '@leastwise/tokens/node'
-import { parseJoinToken, trustDigestOf } from '@leastwise/tokens/parts'
+import { createCsr, parseCsr, verifyCsr } from 'leastwise/identity'
+import { createNodeKey, systemVerifier } from 'leastwise/identity/node'
+import { nodeCipherSuite, systemRandom } from 'leastwise/raftlog/node'
+import { combineShares, unlockKeyWrapper, verifyBackup } from 'leastwise/raftlog/parts'
+import { assignmentsOf, completeSet, encodeAssignmentSet } from 'leastwise/secrets'
+import { systemDigest } from 'leastwise/tokens/node'
+import { parseJoinToken, trustDigestOf } from 'leastwise/tokens/parts'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { rolldown } from 'rolldown'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from '../../secrets/catalogue/catalogue-driver.ts'
+import {
+  bytesOf,
+  createSecret,
+  driveCatalogue,
+  grantTask,
+  textOf,
+} from '../../packages/secrets/catalogue/catalogue-driver.ts'
 import { describePeer, needs, program } from '../support/needs.ts'
 
 /** Bundles the built packages as a user's bundler would. A warning, such as one about a module of Node, is an error. */

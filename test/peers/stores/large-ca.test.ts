@@ -1,9 +1,9 @@
-import { mysqlStore } from '@leastwise/identity/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { mysqlStore } from 'leastwise/identity/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { createPool } from 'mysql2/promise'
 import { expect, it, onTestFinished } from 'vitest'
-import { catchWarnings } from '../../base/node/block-state/support.ts'
-import { memoryCa, newCsr, newGrant } from '../../identity/blocks/support.ts'
+import { memoryCa, newCsr, newGrant } from '../../blocks/machine/support.ts'
+import { catchWarnings } from '../../blocks/storage/state/support.ts'
 import { startMariadb } from '../support/mariadb.ts'
 import { describePeer, needs } from '../support/needs.ts'
 

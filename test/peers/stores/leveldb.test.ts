@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { generateUnlockKey } from '@leastwise/raftlog/node'
+import { generateUnlockKey } from 'leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { useProject } from '../support/store-project.ts'

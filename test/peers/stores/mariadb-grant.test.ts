@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { checkStore, mysqlStore } from '@leastwise/identity/node'
+import { checkStore, mysqlStore } from 'leastwise/identity/node'
 import { createConnection, createPool } from 'mysql2/promise'
 import { expect, it, onTestFinished } from 'vitest'
 import { blocks } from '../../docs/blocks.ts'

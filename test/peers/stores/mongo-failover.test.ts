@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { mongoStore } from '@leastwise/identity/node'
+import { mongoStore } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
 import { until } from '../../support/until.ts'
 import { startReplicaSet } from '../support/mongo-replica-set.ts'

@@ -2,7 +2,8 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { memoryStore, openIdentity, type Store } from '@leastwise/identity/node'
+import { memoryStore, openIdentity, type Store } from 'leastwise/identity/node'
+import { receiveSecrets } from 'leastwise/secrets/node'
 import {
   type MongoHandle,
   mongoStore,
@@ -11,13 +12,20 @@ import {
   type RedisHandle,
   redisStore,
   sqliteStore,
-} from '@leastwise/identity/node/stores/internal'
-import { receiveSecrets } from '@leastwise/secrets/node'
+} from 'leastwise/stores'
 import { createPool } from 'mysql2/promise'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
-import { contentAt, move, NEW, openServer, populate, type Storage, unlockKey } from '../../base/node/move/support.ts'
-import { closedAtEnd } from '../../identity/blocks/support.ts'
+import { closedAtEnd } from '../../blocks/machine/support.ts'
+import {
+  contentAt,
+  move,
+  NEW,
+  openServer,
+  populate,
+  type Storage,
+  unlockKey,
+} from '../../blocks/storage/move/support.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { startMariadb } from '../support/mariadb.ts'

@@ -1,8 +1,8 @@
-import { checkStore, openCa } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { checkStore, openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { newCsr, newGrant } from '../../identity/blocks/support.ts'
+import { newCsr, newGrant } from '../../blocks/machine/support.ts'
 import { describePgNative } from '../support/pg-native.ts'
 
 describePgNative('postgresStore with pg-native', (createStore) => {

@@ -1,8 +1,8 @@
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper, RAFT_LOG_ERROR_CODES, type SealedLog, unlockKeyWrapper } from '@leastwise/raftlog'
-import { createLog, fileKeyStore, type LogOptions, openLog, systemRandom } from '@leastwise/raftlog/node'
+import { clearWrapper, RAFT_LOG_ERROR_CODES, type SealedLog, unlockKeyWrapper } from 'leastwise/raftlog'
+import { createLog, fileKeyStore, type LogOptions, openLog, systemRandom } from 'leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { describePeer, needs, program } from '../support/needs.ts'
@@ -15,8 +15,8 @@ const UNLOCK_KEY = '7b'.repeat(32)
  * if it is to be killed the number of lines after which that may happen at any moment.
  */
 const LIFE = `
-  import { clearWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
-  import { fileKeyStore, openLog, systemRandom } from '@leastwise/raftlog/node'
+  import { clearWrapper, unlockKeyWrapper } from 'leastwise/raftlog'
+  import { fileKeyStore, openLog, systemRandom } from 'leastwise/raftlog/node'
   const [directory, keyFile, rounds, mortal] = process.argv.slice(1)
   let lines = 0
   const say = (what) => {
@@ -203,8 +203,8 @@ describePeer('a log on a disk that is full (tmpfs)', needs('root', 'setpriv'), (
     const options = place(mounted)
     // In a namespace of its own, so that the mount is gone with the processes that see it.
     const inside = `
-      import { clearWrapper } from '@leastwise/raftlog'
-      import { createLog, fileKeyStore, openLog } from '@leastwise/raftlog/node'
+      import { clearWrapper } from 'leastwise/raftlog'
+      import { createLog, fileKeyStore, openLog } from 'leastwise/raftlog/node'
       import { execFileSync } from 'node:child_process'
       const [mounted, directory, keyFile] = process.argv.slice(1)
       const mount = (...args) => execFileSync('mount', [...args, mounted])

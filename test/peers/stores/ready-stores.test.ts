@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { checkStore, openCa } from '@leastwise/identity/node'
+import { checkStore, openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
 import {
   type MongoHandle,
   mongoStore,
@@ -12,13 +13,12 @@ import {
   type SqlStoreOptions,
   sqliteStore,
   storeTables,
-} from '@leastwise/identity/node/stores/internal'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+} from 'leastwise/stores'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { createPool, type PoolOptions } from 'mysql2/promise'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
-import { closedAtEnd, newCsr, newGrant } from '../../identity/blocks/support.ts'
+import { closedAtEnd, newCsr, newGrant } from '../../blocks/machine/support.ts'
 import { storeContract } from '../../ports/store.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'

@@ -1,4 +1,4 @@
-import { sqliteStore } from '@leastwise/identity/node'
+import { sqliteStore } from 'leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { collectWarnings } from '../../support/warnings.ts'

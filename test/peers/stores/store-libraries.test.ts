@@ -1,8 +1,14 @@
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { mysqlStore, postgresStore, type ReadyStore, type SqlHandle, sqliteStore } from '@leastwise/base/node'
-import { checkStore } from '@leastwise/identity/node'
+import {
+  checkStore,
+  mysqlStore,
+  postgresStore,
+  type ReadyStore,
+  type SqlHandle,
+  sqliteStore,
+} from 'leastwise/identity/node'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { startMariadb, type TestMariadb } from '../support/mariadb.ts'

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { generateUnlockKey, openCa } from '@leastwise/identity/node'
+import { generateUnlockKey, openCa } from 'leastwise/identity/node'
 import {
   type MongoHandle,
   mongoStore,
@@ -13,11 +13,11 @@ import {
   redisStore,
   sqliteStore,
   storeTables,
-} from '@leastwise/identity/node/stores/internal'
+} from 'leastwise/stores'
 import { createConnection, createPool } from 'mysql2/promise'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
-import { closedAtEnd, newCsr, newGrant } from '../../identity/blocks/support.ts'
+import { closedAtEnd, newCsr, newGrant } from '../../blocks/machine/support.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { collectWarnings } from '../../support/warnings.ts'
@@ -339,7 +339,7 @@ describePeer('sqliteStore', null, () => {
 
   it('keeps an eviction if the writing process is killed right after it', async () => {
     const [path, grant] = [join(tempDir(), 'ca.db'), newGrant()]
-    const program = `import { openCa, sqliteStore } from '@leastwise/identity/node'
+    const program = `import { openCa, sqliteStore } from 'leastwise/identity/node'
       await (await openCa({ store: sqliteStore(process.argv[1]), unlockKey: process.argv[3] })).evict(process.argv[2])
       process.kill(process.pid, 'SIGKILL')`
     const flags = ['--input-type=module', '-e', program, path, grant.nodeId, unlockKey]

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs'
-import { isStoreFull, type RedisHandle, redisStore } from '@leastwise/base/node'
-import { checkStore } from '@leastwise/identity/node'
+import { isStoreFull } from '@leastwise/storage/stores/failure-reason.ts'
+import { checkStore, type RedisHandle, redisStore } from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Certificate, parseCertificate } from '@leastwise/identity/parts'
+import { type Certificate, parseCertificate } from 'leastwise/identity/parts'
 import { program } from './needs.ts'
 
 /** Long for a busy machine. */

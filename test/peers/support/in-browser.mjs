@@ -1,9 +1,9 @@
 // What a page does with the four packages. Each function takes and returns plain data, so that Node can check it.
 
-import * as identity from '@leastwise/identity'
-import { createCsr, parseCsr, verifyCsr } from '@leastwise/identity'
-import { createWebKey, webClock, webVerifier } from '@leastwise/identity/web'
-import * as raftlog from '@leastwise/raftlog'
+import * as identity from 'leastwise/identity'
+import { createCsr, parseCsr, verifyCsr } from 'leastwise/identity'
+import { createWebKey, webClock, webVerifier } from 'leastwise/identity/web'
+import * as raftlog from 'leastwise/raftlog'
 import {
   combineShares,
   createBackup,
@@ -11,13 +11,13 @@ import {
   splitUnlockKey,
   unlockKeyWrapper,
   verifyBackup,
-} from '@leastwise/raftlog'
-import { webCipherSuite, webCryptoWrapper } from '@leastwise/raftlog/web'
-import * as secrets from '@leastwise/secrets'
-import { createHold, decodeAssignmentSet } from '@leastwise/secrets'
-import * as tokens from '@leastwise/tokens'
-import { createJoinToken, trustDigestOf } from '@leastwise/tokens/parts'
-import { webDigest, webRandom } from '@leastwise/tokens/web'
+} from 'leastwise/raftlog'
+import { webCipherSuite, webCryptoWrapper } from 'leastwise/raftlog/web'
+import * as secrets from 'leastwise/secrets'
+import { createHold, decodeAssignmentSet } from 'leastwise/secrets'
+import * as tokens from 'leastwise/tokens'
+import { createJoinToken, trustDigestOf } from 'leastwise/tokens/parts'
+import { webDigest, webRandom } from 'leastwise/tokens/web'
 
 // With all exports in use, the bundler drops nothing, and the page loads all code of these entry points.
 globalThis.packages = [identity, raftlog, secrets, tokens]

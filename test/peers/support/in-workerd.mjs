@@ -1,10 +1,11 @@
 // A Cloudflare Worker that follows docs/guides/pure-calls.md. It keeps its CA in a Durable Object.
-import { issueCertificate, openAuthority, parseCertificate, selfSignedRoot } from '@leastwise/identity'
-import { webClock, webDigest, webRandom, webVerifier } from '@leastwise/identity/web'
-import { openEnvelope } from '@leastwise/raftlog'
-import { webCipherSuite } from '@leastwise/raftlog/web'
-import { createId } from '@leastwise/tokens'
+
 import { createCaKey, openCaKey } from 'ca-key.mjs'
+import { issueCertificate, openAuthority, parseCertificate, selfSignedRoot } from 'leastwise/identity'
+import { webClock, webDigest, webRandom, webVerifier } from 'leastwise/identity/web'
+import { openEnvelope } from 'leastwise/raftlog'
+import { webCipherSuite } from 'leastwise/raftlog/web'
+import { createId } from 'leastwise/tokens'
 
 const timeAtTopLevel = Date.now()
 const ports = { now: webClock.now, random: webRandom, digest: webDigest, verifier: webVerifier }

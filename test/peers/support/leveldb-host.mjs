@@ -2,8 +2,8 @@
 // While it changes its keys, it goes on writing, and kills itself at the given moment of the save.
 import { writeSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { openEnvelope } from '@leastwise/raftlog'
-import { systemRandom as random, nodeCipherSuite as suite } from '@leastwise/raftlog/node'
+import { openEnvelope } from 'leastwise/raftlog'
+import { systemRandom as random, nodeCipherSuite as suite } from 'leastwise/raftlog/node'
 
 const { library, directory, unlockKey, nextKey, change, moment } = JSON.parse(process.argv[2])
 const { ClassicLevel } = createRequire(import.meta.url)(library)

@@ -1,6 +1,6 @@
-import type { MongoHandle } from '@leastwise/base/node'
+import type { MongoHandle } from 'leastwise/identity/node'
 import { onTestFinished } from 'vitest'
-import { closedAtEnd } from '../../identity/blocks/support.ts'
+import { closedAtEnd } from '../../blocks/machine/support.ts'
 import { until } from '../../support/until.ts'
 import type { Load } from './store-project.ts'
 import { startServer } from './store-servers.ts'

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type MetadataSource } from '@leastwise/trust'
-import { httpSource } from '@leastwise/trust/node'
+import { type MetadataSource } from 'leastwise/trust'
+import { httpSource } from 'leastwise/trust/node'
 import { afterAll, beforeAll } from 'vitest'
 import {
   type LoopbackServer,

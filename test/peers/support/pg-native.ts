@@ -1,5 +1,5 @@
 // `pg-native` sends each parameter as text. It has a project of its own, because TypeORM uses it once it is installed.
-import { postgresStore, type ReadyStore, type SqlHandle } from '@leastwise/identity/node/stores/internal'
+import { postgresStore, type ReadyStore, type SqlHandle } from 'leastwise/stores'
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest'
 import { describePeer, needs } from './needs.ts'

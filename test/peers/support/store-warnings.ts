@@ -1,4 +1,4 @@
-import { type ReadyStore } from '@leastwise/identity/node/stores/internal'
+import type { ReadyStore } from 'leastwise/stores'
 import { expect } from 'vitest'
 import { collectWarnings } from '../../support/warnings.ts'
 

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { StartOptions } from '@leastwise/secrets/node'
+import type { StartOptions } from 'leastwise/secrets/node'
 
 const CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url))
 

@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
-import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { openSecrets, receiveSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 
 const { jobs, valueBytes, owner, isFrozen } = JSON.parse(process.argv[2])
 const shared = { store: memoryStore(), unlockKey: generateUnlockKey() }

@@ -3,10 +3,10 @@ import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { RequestOptions } from 'node:https'
 import { join } from 'node:path'
-import { generateUnlockKey, memoryStore, type OpenCa, type OpenIdentity, openIdentity } from '@leastwise/identity/node'
-import { type OpenSecrets, receiveSecrets } from '@leastwise/secrets/node'
+import { generateUnlockKey, memoryStore, type OpenCa, type OpenIdentity, openIdentity } from 'leastwise/identity/node'
+import { type OpenSecrets, receiveSecrets } from 'leastwise/secrets/node'
 import { afterAll, onTestFinished } from 'vitest'
-import { closedAtEnd } from '../../identity/blocks/support.ts'
+import { closedAtEnd } from '../../blocks/machine/support.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 
@@ -42,8 +42,7 @@ const EXAMPLE = join(import.meta.dirname, '../../../examples/sites')
 export const COPY = join(import.meta.dirname, `../../dist/sites-example-${process.pid}`)
 mkdirSync(COPY, { recursive: true })
 afterAll(() => rmSync(COPY, { recursive: true }))
-for (const name of readdirSync(EXAMPLE))
-  writeFileSync(join(COPY, name), readFileSync(join(EXAMPLE, name), 'utf8').replaceAll("'leastwise/", "'@leastwise/"))
+for (const name of readdirSync(EXAMPLE)) writeFileSync(join(COPY, name), readFileSync(join(EXAMPLE, name), 'utf8'))
 
 const { openHub, openSite } = (await import(join(COPY, 'servers.mjs'))) as Servers
 export const { call, createAttacker, readSecrets, renewAs } = (await import(join(COPY, 'attacker.mjs'))) as Attacks

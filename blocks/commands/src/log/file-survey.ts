@@ -1,9 +1,9 @@
-import { type Entry, MAX_FRAME_ENTRIES } from '../../entry.ts'
-import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
-import { decodeBody } from '../../files/segment-walk.ts'
-import { FILE_KIND } from '../../format/file-header.ts'
-import { FRAME_TYPE, type FrameHead, NONCE_BYTES } from '../../format/frame.ts'
-import type { HardState } from '../../format/hard-state.ts'
+import { FRAME_TYPE, type FrameHead, NONCE_BYTES } from '@leastwise/log/files/frame.ts'
+import { decodeBody } from '@leastwise/log/files/segment-walk.ts'
+import { type Entry, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError, type RaftLogErrorCode } from '@leastwise/raftlog/errors.ts'
+import { FILE_KIND } from '@leastwise/raftlog/format/file-header.ts'
+import type { HardState } from '@leastwise/raftlog/format/hard-state.ts'
 import { type SurveyedFile, type SurveyOptions, type SurveyStep, surveyFrames } from './frame-survey.ts'
 
 /** A frame that passed all checks at its position in the file. */

@@ -1,7 +1,4 @@
-import type { RaftLogErrorCode } from '../../errors.ts'
-import { type ByteWindow, byteWindow } from '../../files/byte-window.ts'
-import { marks, mayStandIn, type Tail, tailAt } from '../../files/torn-tail.ts'
-import { type DecodedHeader, generationOf, TAG_BYTES } from '../../format/file-header.ts'
+import { type ByteWindow, byteWindow } from '@leastwise/log/files/byte-window.ts'
 import {
   decodeFrameHead,
   FRAME_HEAD_BYTES,
@@ -11,8 +8,11 @@ import {
   isLinked,
   openFrame,
   trueTag,
-} from '../../format/frame.ts'
-import type { CipherSuite, ReadHandle } from '../../ports.ts'
+} from '@leastwise/log/files/frame.ts'
+import { marks, mayStandIn, type Tail, tailAt } from '@leastwise/log/files/torn-tail.ts'
+import type { RaftLogErrorCode } from '@leastwise/raftlog/errors.ts'
+import { type DecodedHeader, generationOf, TAG_BYTES } from '@leastwise/raftlog/format/file-header.ts'
+import type { CipherSuite, ReadHandle } from '@leastwise/raftlog/ports.ts'
 import { oneByteChanges } from './one-byte.ts'
 
 /** An open file whose header could be decoded. `frames` is null if the file's key is not available. */

@@ -9,14 +9,20 @@ import {
   readOptions,
   STRING,
 } from '@leastwise/base'
-import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
-import { checkPlace, type LogContext, proveHeader } from '../../files/log-context.ts'
-import { type DecodedHeader, decodeHeader, FILE_KIND, MAX_HEADER_BYTES, versionOf } from '../../format/file-header.ts'
-import { parseFileName } from '../../format/file-names.ts'
-import { FRAME_TYPE } from '../../format/frame.ts'
-import { decodeKeyring } from '../../keys/keyring.ts'
-import { FILES, KEYS, SIGNAL, SUITE } from '../../port-rules.ts'
-import type { CipherSuite, KeyStore, LogFiles } from '../../ports.ts'
+import { parseFileName } from '@leastwise/log/files/file-names.ts'
+import { FRAME_TYPE } from '@leastwise/log/files/frame.ts'
+import { checkPlace, type LogContext, proveHeader } from '@leastwise/log/files/log-context.ts'
+import { RaftLogError, type RaftLogErrorCode } from '@leastwise/raftlog/errors.ts'
+import {
+  type DecodedHeader,
+  decodeHeader,
+  FILE_KIND,
+  MAX_HEADER_BYTES,
+  versionOf,
+} from '@leastwise/raftlog/format/file-header.ts'
+import { decodeKeyring } from '@leastwise/raftlog/keys/keyring.ts'
+import { FILES, KEYS, SIGNAL, SUITE } from '@leastwise/raftlog/port-rules.ts'
+import type { CipherSuite, KeyStore, LogFiles } from '@leastwise/raftlog/ports.ts'
 import { type FileStep, surveyFile } from './file-survey.ts'
 import type { SurveyedFile } from './frame-survey.ts'
 import { isSalvageName } from './salvage-name.ts'

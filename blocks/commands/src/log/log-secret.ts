@@ -3,13 +3,14 @@
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { decodeExactText, decodeText, decodeUnlockKey, errorCodeOf, findCredential } from '@leastwise/base'
-import { hasModeBits, systemRandom } from '@leastwise/base/node'
-import { RaftLogError } from '../../../errors.ts'
-import { combineShares } from '../../../extras/key-wrappers/unlock-shares.ts'
-import { clearWrapper, unlockKeyWrapper } from '../../../keys/key-wrapper.ts'
-import type { KeyWrapper } from '../../../ports.ts'
-import { guarded, isAbsent } from '../../disk/system-error.ts'
-import { passphraseWrapper } from '../key-wrappers/passphrase.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { hasModeBits } from '@leastwise/base/node/platform.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { clearWrapper, unlockKeyWrapper } from '@leastwise/raftlog/keys/key-wrapper.ts'
+import { passphraseWrapper } from '@leastwise/raftlog/node/passphrase.ts'
+import { guarded, isAbsent } from '@leastwise/raftlog/node/system-error.ts'
+import type { KeyWrapper } from '@leastwise/raftlog/ports.ts'
+import { combineShares } from '@leastwise/raftlog/wrappers/unlock-shares.ts'
 
 /** The kind of secret that unlocks a log, and the file that holds it. The path `-` means standard input. */
 export type SecretSource =

@@ -1,7 +1,7 @@
-import { RaftLogError } from '../../errors.ts'
-import { type LogContext, proveHeader } from '../../files/log-context.ts'
-import { type DecodedHeader, decodeHeader, MAX_HEADER_BYTES, TAG_BYTES } from '../../format/file-header.ts'
-import type { ReadHandle } from '../../ports.ts'
+import { type LogContext, proveHeader } from '@leastwise/log/files/log-context.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { type DecodedHeader, decodeHeader, MAX_HEADER_BYTES, TAG_BYTES } from '@leastwise/raftlog/format/file-header.ts'
+import type { ReadHandle } from '@leastwise/raftlog/ports.ts'
 import { oneByteChanges } from './one-byte.ts'
 
 // Offsets in a file header (see docs/contributing/formats/log-format.md). The ids start at 96 in format versions 1 and 3, and at 100

@@ -1,4 +1,4 @@
-import type { CipherSuite } from '../../ports.ts'
+import type { CipherSuite } from '@leastwise/raftlog/ports.ts'
 
 const CHECKSUM_BYTES = 4
 

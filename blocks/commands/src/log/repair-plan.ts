@@ -1,7 +1,7 @@
 import { equalBytes } from '@leastwise/base'
-import type { Position } from '../../entry.ts'
-import { FILE_KIND } from '../../format/file-header.ts'
-import type { HardState } from '../../format/hard-state.ts'
+import type { Position } from '@leastwise/raftlog/entry.ts'
+import { FILE_KIND } from '@leastwise/raftlog/format/file-header.ts'
+import type { HardState } from '@leastwise/raftlog/format/hard-state.ts'
 import type { GoodSegment, NamedHeader, Piece, RepairSurvey } from './repair-survey.ts'
 
 /** A range of entries in one segment. `from` and `to` are inclusive. */

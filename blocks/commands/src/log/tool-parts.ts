@@ -1,9 +1,9 @@
-import { RaftLogError } from '../../errors.ts'
-import { type LogContext, proveHeader } from '../../files/log-context.ts'
-import { RESTORE_MARK_NAME } from '../../files/restore-mark.ts'
-import { decodeHeader, MAX_HEADER_BYTES } from '../../format/file-header.ts'
-import { parseFileName } from '../../format/file-names.ts'
-import { openLogKeys } from '../../keys/log-keys.ts'
+import { parseFileName } from '@leastwise/log/files/file-names.ts'
+import { type LogContext, proveHeader } from '@leastwise/log/files/log-context.ts'
+import { RESTORE_MARK_NAME } from '@leastwise/log/files/restore-mark.ts'
+import { openLogKeys } from '@leastwise/log/keys/log-keys.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { decodeHeader, MAX_HEADER_BYTES } from '@leastwise/raftlog/format/file-header.ts'
 import type {
   CipherSuite,
   DataKeyCache,
@@ -12,7 +12,7 @@ import type {
   LogFiles,
   RandomSource,
   ReadHandle,
-} from '../../ports.ts'
+} from '@leastwise/raftlog/ports.ts'
 import { mendHeader } from './mend-header.ts'
 import { isSalvageName } from './salvage-name.ts'
 

@@ -4,8 +4,8 @@
 // `LWS` for a share of a key. The carry is the end of the last chunk, which is searched again with the next one.
 
 import { createHash } from 'node:crypto'
-import type { Leak } from '../../../extras/leak-scanner/leak-scanner.ts'
-import { MAX_LEAK_CHARS, type SecretPart, secretParts } from '../../../extras/leak-scanner/leak-shape.ts'
+import type { Leak } from '@leastwise/tokens/leaks/leak-scanner.ts'
+import { MAX_LEAK_CHARS, type SecretPart, secretParts } from '@leastwise/tokens/leaks/leak-shape.ts'
 import { createLineCounter } from './leak-lines.ts'
 
 /** UTF-32 stores an ASCII character in four bytes, three of which are zero. */

@@ -4,7 +4,7 @@
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { ANY_NUMBER, copyData, having, isError, optional, type Rules, readOptions } from '@leastwise/base'
-import { redact } from '../../../extras/leak-scanner/leak-redaction.ts'
+import { redact } from '@leastwise/tokens/leaks/leak-redaction.ts'
 import { createByteScanner, MAX_MARK_BYTES, mayLeak } from './leak-bytes.ts'
 import { type FileFinding, leaksInName, type UnreadReason } from './leak-finding.ts'
 import { pointedAt } from './leak-pointer.ts'

@@ -1,7 +1,7 @@
 // The results of a search for leaked tokens and keys in files.
 
-import { redact } from '../../../extras/leak-scanner/leak-redaction.ts'
-import { findLeaks, type Leak } from '../../../extras/leak-scanner/leak-scanner.ts'
+import { redact } from '@leastwise/tokens/leaks/leak-redaction.ts'
+import { findLeaks, type Leak } from '@leastwise/tokens/leaks/leak-scanner.ts'
 import { fingerprintOf } from './leak-bytes.ts'
 
 /**

@@ -5,7 +5,7 @@ import {
   KEY_USAGE,
   SUBJECT_ALT_NAME,
   SUBJECT_KEY_ID,
-} from '../certificate/extensions.ts'
+} from '@leastwise/identity/certificate/extensions.ts'
 import type { ListedExtension } from './extension-list.ts'
 import { mismatch } from './issued-mismatch.ts'
 

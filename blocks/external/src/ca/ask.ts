@@ -1,5 +1,5 @@
-import type { Certificate } from '../certificate/certificate.ts'
-import { IdentityError } from '../errors.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import { decodeCfsslAnswer, MAX_CFSSL_ANSWER_BYTES } from './cfssl-answer.ts'
 import { encodeAuthenticatedRequest } from './cfssl-request.ts'
 import type { CfsslUrl } from './cfssl-url.ts'

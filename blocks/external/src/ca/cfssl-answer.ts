@@ -1,5 +1,5 @@
-import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
-import { IdentityError } from '../errors.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import type { HttpAnswer } from './ports.ts'
 
 /**

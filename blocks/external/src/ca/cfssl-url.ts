@@ -1,6 +1,6 @@
-import { parseIpAddress } from '../address/parse.ts'
-import { isDnsName } from '../certificate/certified-names.ts'
-import { IdentityError } from '../errors.ts'
+import { parseIpAddress } from '@leastwise/identity/address/parse.ts'
+import { isDnsName } from '@leastwise/identity/certificate/certified-names.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 
 declare const cfsslUrl: unique symbol
 

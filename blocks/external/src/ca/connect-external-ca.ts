@@ -10,14 +10,14 @@ import {
   readOptions,
   STRING,
 } from '@leastwise/base'
-import { followRenewals } from '@leastwise/base/node'
-import { type Certificate, withFields } from '../../certificate/certificate.ts'
-import { parseCfsslUrl } from '../../external/cfssl-url.ts'
-import { type ExternalAuthority, openExternalAuthority } from '../../external/external-authority.ts'
-import type { RequestAuthenticator } from '../../external/ports.ts'
-import { CERTIFICATES } from '../../helpers/rules.ts'
-import { systemVerifier } from '../keys/signer.ts'
+import { type Certificate, withFields } from '@leastwise/identity/certificate/certificate.ts'
+import { CERTIFICATES } from '@leastwise/identity/helpers/rules.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { followRenewals } from '@leastwise/mtls/follow-renewals.ts'
+import { parseCfsslUrl } from './cfssl-url.ts'
+import { type ExternalAuthority, openExternalAuthority } from './external-authority.ts'
 import { type ClientIdentity, httpsPost } from './https-post.ts'
+import type { RequestAuthenticator } from './ports.ts'
 
 /** The addresses and credentials of an external CA that speaks the protocol of cfssl. */
 export interface ExternalCaOptions {

@@ -1,22 +1,27 @@
 import { BYTES, equalBytes, numberRule, optional, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
-import { type Certificate, toCertificate, withFields } from '../certificate/certificate.ts'
-import { AUTHORITY_KEY_ID, BASIC_CONSTRAINTS, KEY_USAGE, SUBJECT_KEY_ID } from '../certificate/extensions.ts'
-import { maySign } from '../certificate/issuer-rules.ts'
-import { isWithin } from '../certificate/validity.ts'
-import { implicit } from '../der/tags.ts'
-import { encodeElement, encodeOctets, encodeSequence, encodeUnsigned, TRUE } from '../der/writer.ts'
-import { IdentityError } from '../errors.ts'
-import { verifyCrossSigned } from '../external/verify-cross-signed.ts'
-import { CERTIFICATE, MILLISECONDS, SIGNER } from '../helpers/rules.ts'
+import { type Certificate, toCertificate, withFields } from '@leastwise/identity/certificate/certificate.ts'
+import {
+  AUTHORITY_KEY_ID,
+  BASIC_CONSTRAINTS,
+  KEY_USAGE,
+  SUBJECT_KEY_ID,
+} from '@leastwise/identity/certificate/extensions.ts'
+import { maySign } from '@leastwise/identity/certificate/issuer-rules.ts'
+import { isWithin } from '@leastwise/identity/certificate/validity.ts'
+import { implicit } from '@leastwise/identity/der/tags.ts'
+import { encodeElement, encodeOctets, encodeSequence, encodeUnsigned, TRUE } from '@leastwise/identity/der/writer.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { CERTIFICATE, MILLISECONDS, SIGNER } from '@leastwise/identity/helpers/rules.ts'
 import {
   CA_KEY_USAGE,
   encodeCritical,
   encodeExtension,
   serialFrom,
   signCertificate,
-} from '../issuing/new-certificate.ts'
-import type { SignatureVerifier, Signer } from '../ports.ts'
-import { mayVouchForRoots, validTimeOf } from './check-target.ts'
+} from '@leastwise/identity/issuing/new-certificate.ts'
+import type { SignatureVerifier, Signer } from '@leastwise/identity/ports.ts'
+import { mayVouchForRoots, validTimeOf } from '@leastwise/membership/rotation/check-target.ts'
+import { verifyCrossSigned } from './verify-cross-signed.ts'
 
 /** Options of {@link crossSignRoot}. */
 export interface CrossSignOptions {

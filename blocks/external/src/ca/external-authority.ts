@@ -10,21 +10,26 @@ import {
   STRING,
   VERIFIER,
 } from '@leastwise/base'
-import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../certificate/algorithms.ts'
-import { allWithFields, type Certificate, toCertificate, withFields } from '../certificate/certificate.ts'
-import { maySign } from '../certificate/issuer-rules.ts'
-import type { Validity } from '../certificate/validity.ts'
-import { explicit } from '../der/tags.ts'
-import { encodeBitString, encodeElement, encodeSequence, encodeUnsigned } from '../der/writer.ts'
-import { IdentityError } from '../errors.ts'
-import { inWords } from '../helpers/duration.ts'
-import { LIST, MILLISECONDS, ROOTS, SIGNAL } from '../helpers/rules.ts'
-import { askedValidity, type Grant } from '../issuing/grant.ts'
-import { OPERATOR_GRANT, type OperatorGrant, operatorValidity } from '../operator/issue-operator.ts'
-import { OPERATOR_UNIT } from '../operator/operator-identity.ts'
-import { formatPem } from '../pem/pem.ts'
-import type { SignatureVerifier, Signer } from '../ports.ts'
-import { type Csr, createCsr, toCsr, verifyCsr } from '../request/csr.ts'
+import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '@leastwise/identity/certificate/algorithms.ts'
+import {
+  allWithFields,
+  type Certificate,
+  toCertificate,
+  withFields,
+} from '@leastwise/identity/certificate/certificate.ts'
+import { maySign } from '@leastwise/identity/certificate/issuer-rules.ts'
+import type { Validity } from '@leastwise/identity/certificate/validity.ts'
+import { explicit } from '@leastwise/identity/der/tags.ts'
+import { encodeBitString, encodeElement, encodeSequence, encodeUnsigned } from '@leastwise/identity/der/writer.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { inWords } from '@leastwise/identity/helpers/duration.ts'
+import { LIST, MILLISECONDS, ROOTS, SIGNAL } from '@leastwise/identity/helpers/rules.ts'
+import { askedValidity, type Grant } from '@leastwise/identity/issuing/grant.ts'
+import { formatPem } from '@leastwise/identity/pem/pem.ts'
+import type { SignatureVerifier, Signer } from '@leastwise/identity/ports.ts'
+import { type Csr, createCsr, toCsr, verifyCsr } from '@leastwise/identity/request/csr.ts'
+import { OPERATOR_GRANT, type OperatorGrant, operatorValidity } from '@leastwise/membership/operator/issue-operator.ts'
+import { OPERATOR_UNIT } from '@leastwise/membership/operator/operator-identity.ts'
 import { askInOrder, askOne, type Servers } from './ask.ts'
 import { encodeCfsslRequest, encodeCrossSignRequest, encodeOperatorRequest } from './cfssl-request.ts'
 import { type CfsslUrl, wantsToken } from './cfssl-url.ts'

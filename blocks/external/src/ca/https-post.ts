@@ -2,12 +2,13 @@
 
 import type { ConnectionOptions } from 'node:tls'
 import { asError, copyArgument, createDeadline, FUNCTION, type Rules, readOptions } from '@leastwise/base'
-import { sendHttpRequest, systemClock } from '@leastwise/base/node'
-import { IdentityError } from '../../errors.ts'
-import type { HttpAnswer, HttpPost, HttpRequest } from '../../external/ports.ts'
-import { inWords } from '../../helpers/duration.ts'
-import { CERTIFICATES } from '../../helpers/rules.ts'
-import { anonymousContextOptions, patientConnect, secureContextOptions } from '../tls/tls-options.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { inWords } from '@leastwise/identity/helpers/duration.ts'
+import { CERTIFICATES } from '@leastwise/identity/helpers/rules.ts'
+import { sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
+import { anonymousContextOptions, patientConnect, secureContextOptions } from '@leastwise/mtls/tls/tls-options.ts'
+import type { HttpAnswer, HttpPost, HttpRequest } from './ports.ts'
 
 /** The private key and the certificate chain that a TLS client presents. */
 export interface ClientIdentity {

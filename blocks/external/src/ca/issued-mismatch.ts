@@ -1,4 +1,4 @@
-import { IdentityError, type IdentityErrorCode } from '../errors.ts'
+import { IdentityError, type IdentityErrorCode } from '@leastwise/identity/errors.ts'
 
 /** The error codes for a certificate that differs from the request. Each code names the field that differs. */
 type MismatchCode = Extract<IdentityErrorCode, `ISSUED_${string}`>

@@ -1,5 +1,5 @@
-import { nodeNames as namesIn, nodeDomain } from '../certificate/node-names.ts'
-import type { LeafSubject } from '../issuing/leaf-template.ts'
+import { nodeNames as namesIn, nodeDomain } from '@leastwise/identity/certificate/node-names.ts'
+import type { LeafSubject } from '@leastwise/identity/issuing/leaf-template.ts'
 
 /**
  * Returns the DNS names of a node's certificate, in the same order as Docker Swarm. If the node has a zone, the domain

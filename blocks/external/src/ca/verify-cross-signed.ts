@@ -1,8 +1,18 @@
 import { equalBytes } from '@leastwise/base'
-import { allWithFields, type Certificate, toCertificate, withFields } from '../certificate/certificate.ts'
-import { BASIC_CONSTRAINTS, CLIENT_AUTH, type KeyUsage, SERVER_AUTH } from '../certificate/extensions.ts'
-import { isWithin } from '../certificate/validity.ts'
-import { IdentityError } from '../errors.ts'
+import {
+  allWithFields,
+  type Certificate,
+  toCertificate,
+  withFields,
+} from '@leastwise/identity/certificate/certificate.ts'
+import {
+  BASIC_CONSTRAINTS,
+  CLIENT_AUTH,
+  type KeyUsage,
+  SERVER_AUTH,
+} from '@leastwise/identity/certificate/extensions.ts'
+import { isWithin } from '@leastwise/identity/certificate/validity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import { checkExtensionTypes } from './allowed-extensions.ts'
 import { countAltNames, listExtensions } from './extension-list.ts'
 import { mismatch } from './issued-mismatch.ts'

@@ -1,8 +1,8 @@
-import { type Certificate, toCertificates } from '../certificate/certificate.ts'
-import { NODE_RULES } from '../certificate/issuer-rules.ts'
-import { IdentityError } from '../errors.ts'
-import type { SignatureVerifier } from '../ports.ts'
-import { findPaths, firstSigned, type TrustPath } from '../verifying/path.ts'
+import { type Certificate, toCertificates } from '@leastwise/identity/certificate/certificate.ts'
+import { NODE_RULES } from '@leastwise/identity/certificate/issuer-rules.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { SignatureVerifier } from '@leastwise/identity/ports.ts'
+import { findPaths, firstSigned, type TrustPath } from '@leastwise/identity/verifying/path.ts'
 
 /** The roots and intermediates against which a certificate from an external CA is verified. */
 export interface Vouchers {

@@ -3,10 +3,10 @@
 
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2'
 import { Http2SessionManager } from '@connectrpc/connect-node'
-import { USER_AGENT_HEADER } from '../../user-agent.ts'
-import { LONGEST_TIMER_MS } from '../clock.ts'
-import { readableAfterClose } from '../http/read-after-close.ts'
-import { resetsApart } from '../http/resets-apart.ts'
+import { LONGEST_TIMER_MS } from '@leastwise/base/node/clock.ts'
+import { USER_AGENT_HEADER } from '@leastwise/base/user-agent.ts'
+import { readableAfterClose } from '@leastwise/mtls/http/read-after-close.ts'
+import { resetsApart } from '@leastwise/mtls/http/resets-apart.ts'
 import { connectionOf } from './private-fields.ts'
 
 /**

@@ -18,8 +18,8 @@ import {
   textRule,
   WHOLE_NUMBER,
 } from '@leastwise/base'
-import { type SubtleSigning, webCryptoSigner } from '../../../issuing/web-crypto-signer.ts'
-import type { Signer } from '../../../ports.ts'
+import { type SubtleSigning, webCryptoSigner } from '@leastwise/identity/issuing/web-crypto-signer.ts'
+import type { Signer } from '@leastwise/identity/ports.ts'
 import { hsmError } from './p11-failure.ts'
 import { type LoadP11, loadP11 } from './p11-library.ts'
 import type { P11Crypto, P11Key } from './p11-shape.ts'

@@ -1,7 +1,7 @@
 // Classifies the error numbers of PKCS #11, the standard interface of an HSM, and turns them into our errors.
 
 import { isError } from '@leastwise/base'
-import { IdentityError, type IdentityErrorCode } from '../../../errors.ts'
+import { IdentityError, type IdentityErrorCode } from '@leastwise/identity/errors.ts'
 
 // Return values of PKCS #11 (version 2.40, section 5.1), grouped by how this package handles them.
 /** The slot is invalid, the device was removed, or the token (the container of keys) is absent or not recognized. */

@@ -2,10 +2,10 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import { copyData } from '@leastwise/base'
-import type { Certificate } from '../../../certificate/certificate.ts'
-import type { Grant } from '../../../issuing/grant.ts'
-import { drawSerial, SERIAL_BYTES } from '../../../issuing/new-certificate.ts'
-import type { RandomSource } from '../../../ports.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { Grant } from '@leastwise/identity/issuing/grant.ts'
+import { drawSerial, SERIAL_BYTES } from '@leastwise/identity/issuing/new-certificate.ts'
+import type { RandomSource } from '@leastwise/identity/ports.ts'
 
 /** A request for one certificate in a batch: the CSR, and what the certificate grants. */
 export interface BatchRequest {

@@ -3,7 +3,7 @@
 // A share is a range of the requests of one call, here always a single request. `settle` delivers its result.
 
 import { setImmediate as turn } from 'node:timers/promises'
-import type { Authority } from '../../../issuing/authority.ts'
+import type { Authority } from '@leastwise/identity/issuing/authority.ts'
 import { type BatchRequest, type BatchResult, type Share, serialsOf, settle } from './batch.ts'
 import { issueRequest } from './issue-chunk.ts'
 import { errorOf } from './issue-message.ts'

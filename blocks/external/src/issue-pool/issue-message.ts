@@ -2,9 +2,9 @@
 
 import type { KeyObject } from 'node:crypto'
 import { isError } from '@leastwise/base'
-import type { IdentityErrorCode } from '../../../errors.ts'
-import { IdentityError } from '../../../errors.ts'
-import type { Grant } from '../../../issuing/grant.ts'
+import type { IdentityErrorCode } from '@leastwise/identity/errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { Grant } from '@leastwise/identity/issuing/grant.ts'
 
 /** The CA's key and certificates in a form that can be passed to a worker thread at its start. */
 export interface ThreadAuthority {

@@ -1,9 +1,9 @@
 // The program of each worker thread of an issue pool. It answers each chunk of requests with its certificates.
 
 import { parentPort, workerData } from 'node:worker_threads'
-import { parseCertificate } from '../../../certificate/certificate.ts'
-import { openAuthority } from '../../../issuing/authority.ts'
-import { signerOfKey, systemVerifier } from '../../keys/signer.ts'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { openAuthority } from '@leastwise/identity/issuing/authority.ts'
+import { signerOfKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
 import { issueChunk } from './issue-chunk.ts'
 import type { IssueAnswer, IssueChunk, ThreadAuthority } from './issue-message.ts'
 

@@ -1,8 +1,8 @@
 import { concatBytes, readFields, shortText, u8, u16, u32 } from '@leastwise/base'
-import { MAX_WRAPPED_BYTES } from '../../keys/keyring.ts'
-import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox, sealBox } from '../../keys/secretbox.ts'
+import { MAX_WRAPPED_BYTES } from '@leastwise/raftlog/keys/keyring.ts'
+import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox, sealBox } from '@leastwise/raftlog/keys/secretbox.ts'
+import { labelledHash } from '@leastwise/raftlog/wrappers/labelled-hash.ts'
 import { isKmsCiphertext, type KmsCiphertext } from './kms-ciphertext.ts'
-import { labelledHash } from './labelled-hash.ts'
 
 // The plug-in encrypts only a random seed, which is used once. This file encrypts the data key, with a key that is
 // derived from the seed and from the stored header. So the service never sees a data key. A changed byte is detected,

@@ -2,21 +2,16 @@
 // service's answers, and turns its failures into our errors.
 
 import { equalBytes, FUNCTION, formatHex, optional, ownWrapper, type Rules, readOptions, STRING } from '@leastwise/base'
-import { systemClock, systemRandom } from '@leastwise/base/node'
-import { RaftLogError } from '../../../errors.ts'
-import { isKmsCiphertext, type KmsCiphertext } from '../../../extras/key-wrappers/kms-ciphertext.ts'
-import {
-  decodeKmsWrapping,
-  fitsWrapping,
-  KMS_SEED_BYTES,
-  openWithSeed,
-  sealWithSeed,
-} from '../../../extras/key-wrappers/kms-form.ts'
-import { BOX_NONCE_BYTES } from '../../../keys/secretbox.ts'
-import { onKeyCopy } from '../../../log/own-copies.ts'
-import { ANY_NUMBER, CLOCK, RANDOM, SIGNAL } from '../../../port-rules.ts'
-import type { Clock, KeyWrapper, RandomSource } from '../../../ports.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { onKeyCopy } from '@leastwise/raftlog/contract/own-copies.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { BOX_NONCE_BYTES } from '@leastwise/raftlog/keys/secretbox.ts'
+import { ANY_NUMBER, CLOCK, RANDOM, SIGNAL } from '@leastwise/raftlog/port-rules.ts'
+import type { Clock, KeyWrapper, RandomSource } from '@leastwise/raftlog/ports.ts'
+import { isKmsCiphertext, type KmsCiphertext } from './kms-ciphertext.ts'
 import type { KmsAnswer, KmsCall } from './kms-client.ts'
+import { decodeKmsWrapping, fitsWrapping, KMS_SEED_BYTES, openWithSeed, sealWithSeed } from './kms-form.ts'
 
 /** Options of {@link kmsWrapper}. */
 export interface KmsWrapperOptions {

@@ -1,5 +1,5 @@
-import { RaftLogError } from '../errors.ts'
-import { type AnchorHead, isSameHead } from './anchor-head.ts'
+import { type AnchorHead, isSameHead } from '@leastwise/raftlog/contract/anchor-head.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 
 /**
  * Decides whether an anchor that stores the head `stored` must write the new `head`. No write is needed if both heads

@@ -3,10 +3,10 @@
 // second process on a copy of the log is detected too.
 
 import { createSerialQueue, equalBytes } from '@leastwise/base'
-import { RaftLogError } from '../errors.ts'
-import type { CipherSuite } from '../ports.ts'
+import { type AnchorHead, isSameHead, MAX_ANCHORED_RINGS } from '@leastwise/raftlog/contract/anchor-head.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import type { CipherSuite } from '@leastwise/raftlog/ports.ts'
 import { checkOwner } from './advance-rule.ts'
-import { type AnchorHead, isSameHead, MAX_ANCHORED_RINGS } from './anchor-head.ts'
 import { type Anchoring, checkPace } from './anchoring.ts'
 import { type ChainPlace, type ChainWatch, GENESIS } from './chain-place.ts'
 import { checkRollback } from './rollback-check.ts'

@@ -1,7 +1,12 @@
 import { byteCursor, checkOneOf, concatBytes, shortText, u8, u16, u32 } from '@leastwise/base'
-import { type AnchorHead, decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../anchor/anchor-head.ts'
-import { RaftLogError } from '../../errors.ts'
-import { isLogId, MAX_ID_LENGTH } from '../../format/file-header.ts'
+import {
+  type AnchorHead,
+  decodeAnchorHead,
+  encodeAnchorHead,
+  MAX_HEAD_BYTES,
+} from '@leastwise/raftlog/contract/anchor-head.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { isLogId, MAX_ID_LENGTH } from '@leastwise/raftlog/format/file-header.ts'
 
 /**
  * A request to the process that stores a log's head (see `remoteAnchor`). `read` asks for the stored head. `advance`

@@ -1,6 +1,6 @@
 import { having, OBJECT, optional, type Rules } from '@leastwise/base'
-import type { Clock } from '../ports.ts'
-import type { RollbackAnchor } from './rollback-anchor.ts'
+import type { RollbackAnchor } from '@leastwise/raftlog/contract/rollback-anchor.ts'
+import type { Clock } from '@leastwise/raftlog/ports.ts'
 
 /**
  * The key of an option of `Anchoring` that opens a log although its rollback anchor refuses it. That is the case

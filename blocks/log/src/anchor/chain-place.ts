@@ -1,5 +1,5 @@
-import type { RollbackPlace } from '../errors.ts'
-import { TAG_BYTES } from '../format/file-header.ts'
+import type { RollbackPlace } from '@leastwise/raftlog/errors.ts'
+import { TAG_BYTES } from '@leastwise/raftlog/format/file-header.ts'
 
 /** A position in a log's chain of frames. Everything up to this position is durable. */
 export interface ChainPlace extends RollbackPlace {

@@ -10,12 +10,17 @@ import {
   readOptions,
   u64,
 } from '@leastwise/base'
-import { planAdvance } from '../../anchor/advance-rule.ts'
-import { type AnchorHead, decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../anchor/anchor-head.ts'
-import type { AnchorOptions, RollbackAnchor } from '../../anchor/rollback-anchor.ts'
-import { RaftLogError } from '../../errors.ts'
-import { SUITE } from '../../port-rules.ts'
-import type { CipherSuite } from '../../ports.ts'
+import {
+  type AnchorHead,
+  decodeAnchorHead,
+  encodeAnchorHead,
+  MAX_HEAD_BYTES,
+} from '@leastwise/raftlog/contract/anchor-head.ts'
+import type { AnchorOptions, RollbackAnchor } from '@leastwise/raftlog/contract/rollback-anchor.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { SUITE } from '@leastwise/raftlog/port-rules.ts'
+import type { CipherSuite } from '@leastwise/raftlog/ports.ts'
+import { planAdvance } from './advance-rule.ts'
 
 /** A counter that cannot be decreased, such as one of a TPM. */
 export interface MonotonicCounter {

@@ -4,9 +4,14 @@
 // A head is the anchor's record of the end of the log.
 
 import { checkString, copyArgument, createSerialQueue } from '@leastwise/base'
-import { planAdvance } from '../../../anchor/advance-rule.ts'
-import { type AnchorHead, decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../../anchor/anchor-head.ts'
-import type { RollbackAnchor } from '../../../anchor/rollback-anchor.ts'
+import {
+  type AnchorHead,
+  decodeAnchorHead,
+  encodeAnchorHead,
+  MAX_HEAD_BYTES,
+} from '@leastwise/raftlog/contract/anchor-head.ts'
+import type { RollbackAnchor } from '@leastwise/raftlog/contract/rollback-anchor.ts'
+import { planAdvance } from './advance-rule.ts'
 import { contentIdOf, headWriter, readHead } from './head-file.ts'
 
 const decodeIfThere = (bytes: Uint8Array | null): AnchorHead | null => (bytes === null ? null : decodeAnchorHead(bytes))

@@ -4,11 +4,12 @@
 
 import { hash } from 'node:crypto'
 import { checkBytes, checkString, copyBytes, errorCodeOf } from '@leastwise/base'
-import { busyFileWriter, hasModeBits } from '@leastwise/base/node'
-import { RaftLogError } from '../../../errors.ts'
-import type { HeadFile } from '../../../extras/anchors/counter-anchor.ts'
-import { readSmallFile } from '../../disk/small-file.ts'
-import { guarded } from '../../disk/system-error.ts'
+import { hasModeBits } from '@leastwise/base/node/platform.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { readSmallFile } from '@leastwise/raftlog/node/small-file.ts'
+import { guarded } from '@leastwise/raftlog/node/system-error.ts'
+import { busyFileWriter } from '@leastwise/storage/directory/replace-busy-file.ts'
+import type { HeadFile } from './counter-anchor.ts'
 
 const OTHERS_WRITE = 0o022
 // Large enough for the file of `counterAnchor`: the counter value, the head and the MAC.

@@ -8,9 +8,9 @@ import {
   type Rules,
   readOptions,
 } from '@leastwise/base'
-import { planAdvance } from '../../anchor/advance-rule.ts'
-import { type AnchorHead, decodeAnchorHead, encodeAnchorHead } from '../../anchor/anchor-head.ts'
-import { RaftLogError } from '../../errors.ts'
+import { type AnchorHead, decodeAnchorHead, encodeAnchorHead } from '@leastwise/raftlog/contract/anchor-head.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { planAdvance } from './advance-rule.ts'
 import { decodeAnchorRequest, encodeAnchorAnswer } from './anchor-messages.ts'
 
 /** The maximum number of logs whose heads one {@link HeadStore} holds. It limits the memory to about 0.5 MiB. */

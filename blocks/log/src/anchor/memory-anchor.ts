@@ -1,7 +1,7 @@
 import { copyData } from '@leastwise/base'
-import { planAdvance } from '../../anchor/advance-rule.ts'
-import { type AnchorHead, decodeAnchorHead, encodeAnchorHead } from '../../anchor/anchor-head.ts'
-import type { RollbackAnchor } from '../../anchor/rollback-anchor.ts'
+import { type AnchorHead, decodeAnchorHead, encodeAnchorHead } from '@leastwise/raftlog/contract/anchor-head.ts'
+import type { RollbackAnchor } from '@leastwise/raftlog/contract/rollback-anchor.ts'
+import { planAdvance } from './advance-rule.ts'
 
 /**
  * Creates a rollback anchor in the memory of this process, for tests and simulations. Its content survives when the log

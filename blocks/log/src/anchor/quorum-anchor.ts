@@ -1,8 +1,8 @@
 import { copyArgument, limit, readOptions } from '@leastwise/base'
-import type { AnchorHead } from '../../anchor/anchor-head.ts'
-import type { RollbackAnchor } from '../../anchor/rollback-anchor.ts'
-import { RaftLogError } from '../../errors.ts'
-import { ANY_NUMBER } from '../../port-rules.ts'
+import type { AnchorHead } from '@leastwise/raftlog/contract/anchor-head.ts'
+import type { RollbackAnchor } from '@leastwise/raftlog/contract/rollback-anchor.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { ANY_NUMBER } from '@leastwise/raftlog/port-rules.ts'
 
 /** The maximum number of anchors that {@link quorumAnchor} combines. */
 export const MAX_ANCHORS = 15

@@ -1,10 +1,10 @@
 import { copyArgument, equalBytes, FUNCTION, type Rules, readOptions, STRING } from '@leastwise/base'
-import { checkOwner } from '../../anchor/advance-rule.ts'
-import { type AnchorHead, isSameHead } from '../../anchor/anchor-head.ts'
-import type { AnchorOptions, RollbackAnchor } from '../../anchor/rollback-anchor.ts'
-import { RaftLogError } from '../../errors.ts'
-import { RANDOM } from '../../port-rules.ts'
-import type { RandomSource } from '../../ports.ts'
+import { type AnchorHead, isSameHead } from '@leastwise/raftlog/contract/anchor-head.ts'
+import type { AnchorOptions, RollbackAnchor } from '@leastwise/raftlog/contract/rollback-anchor.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { RANDOM } from '@leastwise/raftlog/port-rules.ts'
+import type { RandomSource } from '@leastwise/raftlog/ports.ts'
+import { checkOwner } from './advance-rule.ts'
 import {
   ANCHOR_NONCE_BYTES,
   type AnchorAnswer,

@@ -1,6 +1,6 @@
 import { equalBytes } from '@leastwise/base'
-import { RaftLogError, type Rollback, type RollbackPlace } from '../errors.ts'
-import type { AnchorHead } from './anchor-head.ts'
+import type { AnchorHead } from '@leastwise/raftlog/contract/anchor-head.ts'
+import { RaftLogError, type Rollback, type RollbackPlace } from '@leastwise/raftlog/errors.ts'
 import { type Anchoring, acceptRolledBackLog } from './anchoring.ts'
 import type { ChainWatch } from './chain-place.ts'
 

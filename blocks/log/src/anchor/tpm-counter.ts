@@ -3,11 +3,11 @@
 import { type ExecFileOptions, execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { optional, type Rules, readOptions, STRING } from '@leastwise/base'
-import { withSafeKill } from '@leastwise/base/node'
-import type { AnchorOptions } from '../../../anchor/rollback-anchor.ts'
-import { RaftLogError } from '../../../errors.ts'
-import type { MonotonicCounter } from '../../../extras/anchors/counter-anchor.ts'
-import { ANY_NUMBER } from '../../../port-rules.ts'
+import { withSafeKill } from '@leastwise/base/node/safe-kill.ts'
+import type { AnchorOptions } from '@leastwise/raftlog/contract/rollback-anchor.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { ANY_NUMBER } from '@leastwise/raftlog/port-rules.ts'
+import type { MonotonicCounter } from './counter-anchor.ts'
 
 /** Options of {@link tpmCounter}. */
 export interface TpmCounterOptions {

@@ -1,6 +1,6 @@
 // The checks of a decider guess, so they warn and refuse nothing.
 
-import { emitWarning } from '@leastwise/base/node'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 
 /** The messages that this process has given. */
 export const givenDeciderWarnings: Set<string> = /* @__PURE__ */ new Set<string>()

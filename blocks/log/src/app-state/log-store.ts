@@ -6,7 +6,7 @@
 // has read the log again.
 
 import { asError, type ErrorClass, handOver } from '@leastwise/base'
-import { isDiskFullError } from '@leastwise/base/node'
+import { isDiskFullError } from '@leastwise/storage/directory/data-directory.ts'
 
 interface Snapshot {
   readonly index: bigint

@@ -5,7 +5,7 @@
 // in a snapshot.
 
 import { asError } from '@leastwise/base'
-import { emitWarning } from '@leastwise/base/node'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { CheckpointSchedule } from './checkpoint-schedule.ts'
 import { warnOfDecider } from './decider-warnings.ts'
 import { HeapUse } from './heap-use.ts'

@@ -6,8 +6,8 @@
 //   an object that is in two places. `state` is null if a journal's state is not plain data; `initialNames`, the
 //   names of the fields of `initial`, if that is a plain object. Release 0.16 ignores that list, and drops it
 
-import { MAX_ENTRY_BYTES } from '../../entry.ts'
-import { RaftLogError } from '../../errors.ts'
+import { MAX_ENTRY_BYTES } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { decodeUtf8 } from './large-text.ts'
 import { encodeLargePlainData } from './plain-data.ts'
 import { MAX_NESTING_DEPTH } from './state-encoder.ts'

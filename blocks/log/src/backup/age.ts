@@ -12,9 +12,9 @@ import {
   readOptions,
   STRING,
 } from '@leastwise/base'
-import { RaftLogError } from '../../../errors.ts'
-import { onKeyCopy } from '../../../log/own-copies.ts'
-import type { KeyWrapper } from '../../../ports.ts'
+import { onKeyCopy } from '@leastwise/raftlog/contract/own-copies.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import type { KeyWrapper } from '@leastwise/raftlog/ports.ts'
 
 /** The part of the library `age-encryption` that {@link ageWrapper} uses. */
 export interface AgeLibrary {

@@ -5,10 +5,11 @@
 import { constants } from 'node:fs'
 import { type FileHandle, open, rename, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { syncDirectory, syncFile } from '@leastwise/base/node'
-import { RaftLogError } from '../../../errors.ts'
-import type { BackupReceipt } from '../../../extras/backup/create-backup.ts'
-import { guarded, ifThere, isPresent } from '../../disk/system-error.ts'
+import { syncFile } from '@leastwise/base/node/platform.ts'
+import { syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
+import type { BackupReceipt } from '@leastwise/raftlog/backup/create-backup.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { guarded, ifThere, isPresent } from '@leastwise/raftlog/node/system-error.ts'
 
 const PRIVATE_FILE = 0o600
 const READ_BYTES = 256 * 1024

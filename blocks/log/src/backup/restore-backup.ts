@@ -10,19 +10,19 @@ import {
   type Rules,
   readOptions,
 } from '@leastwise/base'
-import type { SealedLog } from '../../contract/sealed-log.ts'
-import type { Entry, Position } from '../../entry.ts'
-import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../../entry.ts'
-import { RaftLogError } from '../../errors.ts'
-import { putMark, RESTORE_MARK_NAME, takeMark } from '../../files/restore-mark.ts'
-import { parseFileName } from '../../format/file-names.ts'
-import { createSealedLog, SEALED_LOG_PARTS, type SealedLogParts } from '../../log/file-log.ts'
-import { SIGNAL, WRAPPER } from '../../port-rules.ts'
-import type { KeyWrapper, LogFiles } from '../../ports.ts'
-import type { BackupHeader } from './backup-header.ts'
-import { checkNoted } from './backup-part.ts'
-import type { BackupAbout, BackupCompanion } from './part-bodies.ts'
-import { type BackupStep, walkBackup } from './walk-backup.ts'
+import type { BackupHeader } from '@leastwise/raftlog/backup/backup-header.ts'
+import { checkNoted } from '@leastwise/raftlog/backup/backup-part.ts'
+import type { BackupAbout, BackupCompanion } from '@leastwise/raftlog/backup/part-bodies.ts'
+import { type BackupStep, walkBackup } from '@leastwise/raftlog/backup/walk-backup.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import type { Entry, Position } from '@leastwise/raftlog/entry.ts'
+import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { SIGNAL, WRAPPER } from '@leastwise/raftlog/port-rules.ts'
+import type { KeyWrapper, LogFiles } from '@leastwise/raftlog/ports.ts'
+import { parseFileName } from '../files/file-names.ts'
+import { putMark, RESTORE_MARK_NAME, takeMark } from '../files/restore-mark.ts'
+import { createSealedLog, SEALED_LOG_PARTS, type SealedLogParts } from '../log/file-log.ts'
 
 /** Options of {@link restoreBackup}. */
 export interface RestoreOptions {

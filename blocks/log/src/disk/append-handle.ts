@@ -6,10 +6,10 @@
 
 import { fstatSync, ftruncateSync, writeSync, writevSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
-import { syncDescriptor } from '@leastwise/base/node'
-import { RaftLogError } from '../../errors.ts'
-import type { AppendHandle, WriteAhead } from '../../ports.ts'
-import { guarded, systemError } from './system-error.ts'
+import { syncDescriptor } from '@leastwise/base/node/platform.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { guarded, systemError } from '@leastwise/raftlog/node/system-error.ts'
+import type { AppendHandle, WriteAhead } from '@leastwise/raftlog/ports.ts'
 
 // Writes are synchronous up to this size between two flushes. For more, as in a snapshot, the copy into the page cache
 // would block the event loop for longer than the overhead of the thread pool.

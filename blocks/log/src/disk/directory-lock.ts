@@ -10,11 +10,11 @@
 import { randomBytes } from 'node:crypto'
 import { link, rename, truncate, unlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { isDiskFullError } from '@leastwise/base/node'
-import { RaftLogError } from '../../errors.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { codeOf } from '@leastwise/raftlog/node/system-error.ts'
+import { isDiskFullError } from '@leastwise/storage/directory/data-directory.ts'
 import { listenIn } from './holder-socket.ts'
 import { describeThisProcess, type Holder, isAlive, isOfThisBoot, readHolder } from './lock-holder.ts'
-import { codeOf } from './system-error.ts'
 
 // `npm run generate` copies the next comment into the description of the log format.
 

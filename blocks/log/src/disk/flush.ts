@@ -3,7 +3,7 @@
 
 import { fdatasyncSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
-import { syncDescriptor } from '@leastwise/base/node'
+import { syncDescriptor } from '@leastwise/base/node/platform.ts'
 
 /** Flushes may run synchronously, and block the event loop, only while they take at most this long. */
 const MAX_BLOCK_MS = 1

@@ -5,8 +5,8 @@ import { constants } from 'node:fs'
 import { chmod, open, unlink } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
-import { isFileLocked, isWindows, lockFile } from '@leastwise/base/node'
-import { codeOf } from './system-error.ts'
+import { isFileLocked, isWindows, lockFile } from '@leastwise/base/node/platform.ts'
+import { codeOf } from '@leastwise/raftlog/node/system-error.ts'
 
 const PRIVATE_FILE = 0o600
 // The longest path of a Unix socket that all systems accept.

@@ -3,9 +3,9 @@
 import { constants } from 'node:fs'
 import { open, readdir, readFile, readlink } from 'node:fs/promises'
 import { isError } from '@leastwise/base'
-import { RaftLogError } from '../../errors.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { ifThere } from '@leastwise/raftlog/node/system-error.ts'
 import { isListening } from './holder-socket.ts'
-import { ifThere } from './system-error.ts'
 
 /** The process that a lock file names. Without /proc, or in the file of an earlier release, some facts are unknown. */
 export interface Holder {

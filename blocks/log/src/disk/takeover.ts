@@ -6,8 +6,8 @@
 
 import { lstatSync, readdirSync, readFileSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
-import { RaftLogError } from '../../errors.ts'
-import { parseFileName } from '../../format/file-names.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { parseFileName } from '../files/file-names.ts'
 import type { DirectoryLock } from './directory-lock.ts'
 
 /** Finds a second writer of a locked directory. */

@@ -1,4 +1,4 @@
-import type { ReadHandle } from '../ports.ts'
+import type { ReadHandle } from '@leastwise/raftlog/ports.ts'
 
 // Large enough that a read costs little compared with the decryption, and small enough to fit in a CPU cache.
 const WINDOW_BYTES = 1024 * 1024

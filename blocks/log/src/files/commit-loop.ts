@@ -3,11 +3,11 @@
 // unknown.
 
 import { keepAsyncContext } from '@leastwise/base'
-import type { Appended } from '../contract/sealed-log.ts'
-import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
-import { RaftLogError } from '../errors.ts'
-import { ENTRY_OVERHEAD_BYTES } from '../format/frame.ts'
-import { encodeHardState, type HardState } from '../format/hard-state.ts'
+import type { Appended } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { encodeHardState, type HardState } from '@leastwise/raftlog/format/hard-state.ts'
+import { ENTRY_OVERHEAD_BYTES } from './frame.ts'
 
 /** The appends that are written together as one frame (a group commit), before encryption. */
 export interface Commit {

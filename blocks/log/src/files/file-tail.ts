@@ -1,9 +1,9 @@
 // A flush is faster if the file does not grow. So a segment may have a tail behind its last frame: preallocated zeros,
 // or the old content of a reused file. The tail is no part of the log, and a reader must never take it for a frame.
 
-import { RaftLogError } from '../errors.ts'
-import { FRAME_HEAD_BYTES } from '../format/frame.ts'
-import type { AppendHandle } from '../ports.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import type { AppendHandle } from '@leastwise/raftlog/ports.ts'
+import { FRAME_HEAD_BYTES } from './frame.ts'
 import type { SpareFile } from './spare-files.ts'
 
 // Preallocation is worthwhile only if one step has room for this many frames. With fewer, writing the zeros costs about

@@ -1,5 +1,7 @@
-import { RaftLogError, type RecordPlace } from '../errors.ts'
-import { generationOf, TAG_BYTES } from '../format/file-header.ts'
+import { RaftLogError, type RecordPlace } from '@leastwise/raftlog/errors.ts'
+import { generationOf, TAG_BYTES } from '@leastwise/raftlog/format/file-header.ts'
+import type { CipherSuite } from '@leastwise/raftlog/ports.ts'
+import { byteWindow } from './byte-window.ts'
 import {
   decodeFrameHead,
   FRAME_HEAD_BYTES,
@@ -7,9 +9,7 @@ import {
   type FrameHead,
   isLinked,
   openFrame,
-} from '../format/frame.ts'
-import type { CipherSuite } from '../ports.ts'
-import { byteWindow } from './byte-window.ts'
+} from './frame.ts'
 import type { ProvenFile } from './log-context.ts'
 
 // Specification: good frames

@@ -2,10 +2,10 @@
 // position and the frame before it. So a frame that was changed, moved or copied from another file does not open.
 
 import { checkBytes, concatBytes } from '@leastwise/base'
-import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
-import type { Aead, CipherSuite } from '../ports.ts'
-import { TAG_BYTES } from './file-header.ts'
-import { MAX_STATE_BYTES } from './hard-state.ts'
+import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/entry.ts'
+import { TAG_BYTES } from '@leastwise/raftlog/format/file-header.ts'
+import { MAX_STATE_BYTES } from '@leastwise/raftlog/format/hard-state.ts'
+import type { Aead, CipherSuite } from '@leastwise/raftlog/ports.ts'
 
 // Specification: rules of a frame
 // - associated data: SHA-256 of the whole header(32) ‖ number of the frame in the file(8) ‖ its first 40 bytes ‖ tag of

@@ -1,5 +1,5 @@
 import { formatHex } from '@leastwise/base'
-import { RaftLogError } from '../errors.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import {
   type DecodedHeader,
   decodeHeader,
@@ -8,10 +8,10 @@ import {
   generationOf,
   MAX_HEADER_BYTES,
   verifyHeader,
-} from '../format/file-header.ts'
-import { type FrameContext, nonceKeyOf } from '../format/frame.ts'
+} from '@leastwise/raftlog/format/file-header.ts'
+import type { CipherSuite, LogFiles, RandomSource, ReadHandle } from '@leastwise/raftlog/ports.ts'
 import type { FileKeys, LogKeys } from '../keys/log-keys.ts'
-import type { CipherSuite, LogFiles, RandomSource, ReadHandle } from '../ports.ts'
+import { type FrameContext, nonceKeyOf } from './frame.ts'
 
 /** The ports, keys and ids that all parts of one open log share. */
 export interface LogContext {

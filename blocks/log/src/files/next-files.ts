@@ -1,7 +1,7 @@
 import { formatHex } from '@leastwise/base'
-import { RaftLogError } from '../errors.ts'
-import { decodeHeader, MAX_HEADER_BYTES } from '../format/file-header.ts'
-import { nameOfNext, nextName, parseFileName } from '../format/file-names.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { decodeHeader, MAX_HEADER_BYTES } from '@leastwise/raftlog/format/file-header.ts'
+import { nameOfNext, nextName, parseFileName } from './file-names.ts'
 import { type LogContext, proveHeader } from './log-context.ts'
 
 // Specification: changes of several files

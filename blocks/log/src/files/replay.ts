@@ -1,5 +1,5 @@
-import type { Entry } from '../entry.ts'
-import { RaftLogError } from '../errors.ts'
+import type { Entry } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { proveSuccession, type Segment } from './directory-scan.ts'
 import { brokenFrame } from './frame-walk.ts'
 import { type LogContext, openProven } from './log-context.ts'

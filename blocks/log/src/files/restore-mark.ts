@@ -1,5 +1,5 @@
-import { RaftLogError } from '../errors.ts'
-import type { LogFiles } from '../ports.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import type { LogFiles } from '@leastwise/raftlog/ports.ts'
 
 /** The name of the marker file that exists in a log's directory while a restore is unfinished. */
 export const RESTORE_MARK_NAME = 'RESTORING'

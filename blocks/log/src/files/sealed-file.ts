@@ -1,7 +1,7 @@
 // Writes one encrypted file: a header, and then frames. Each frame authenticates the tag of the one before it, so
 // nobody without the key can reorder frames, or remove one from the middle.
 
-import { SALT_BYTES } from '../format/data-key.ts'
+import { SALT_BYTES } from '@leastwise/raftlog/format/data-key.ts'
 import {
   type DecodedHeader,
   encodeHeader,
@@ -9,11 +9,11 @@ import {
   fileKeyContext,
   generationOf,
   hasNewGeneration,
-} from '../format/file-header.ts'
-import { temporaryName } from '../format/file-names.ts'
-import { type FrameContext, type FrameHead, nonceKeyOf, sealFrame } from '../format/frame.ts'
-import type { AppendHandle } from '../ports.ts'
+} from '@leastwise/raftlog/format/file-header.ts'
+import type { AppendHandle } from '@leastwise/raftlog/ports.ts'
+import { temporaryName } from './file-names.ts'
 import { createFileTail } from './file-tail.ts'
+import { type FrameContext, type FrameHead, nonceKeyOf, sealFrame } from './frame.ts'
 import type { LogWriter } from './log-context.ts'
 import type { SpareFile } from './spare-files.ts'
 

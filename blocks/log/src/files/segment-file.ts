@@ -2,11 +2,11 @@
 // (encrypted records) in it, so a crash leaves all of them or none.
 
 import { formatHex } from '@leastwise/base'
-import { segmentName } from '../format/file-names.ts'
-import { FRAME_TYPE } from '../format/frame.ts'
-import { encodeHardState, type HardState } from '../format/hard-state.ts'
+import { encodeHardState, type HardState } from '@leastwise/raftlog/format/hard-state.ts'
 import type { Commit } from './commit-loop.ts'
 import type { Segment } from './directory-scan.ts'
+import { segmentName } from './file-names.ts'
+import { FRAME_TYPE } from './frame.ts'
 import type { LogContext } from './log-context.ts'
 import { createSealedFile, type NewFile, type SealedFile } from './sealed-file.ts'
 import type { SpareFile } from './spare-files.ts'

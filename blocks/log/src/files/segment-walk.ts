@@ -1,8 +1,8 @@
-import { type Entry, MAX_FRAME_ENTRIES } from '../entry.ts'
-import { RaftLogError, type RecordPlace } from '../errors.ts'
-import { ENTRY_OVERHEAD_BYTES, FRAME_TYPE, type FrameHead } from '../format/frame.ts'
-import { decodeHardState, type HardState } from '../format/hard-state.ts'
-import type { CipherSuite } from '../ports.ts'
+import { type Entry, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError, type RecordPlace } from '@leastwise/raftlog/errors.ts'
+import { decodeHardState, type HardState } from '@leastwise/raftlog/format/hard-state.ts'
+import type { CipherSuite } from '@leastwise/raftlog/ports.ts'
+import { ENTRY_OVERHEAD_BYTES, FRAME_TYPE, type FrameHead } from './frame.ts'
 import { frameWalk } from './frame-walk.ts'
 import type { ProvenFile } from './log-context.ts'
 

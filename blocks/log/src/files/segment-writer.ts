@@ -2,12 +2,12 @@
 // new segment. Each segment's header has the last tag of the one before it, so a reader notices a missing file.
 
 import { formatHex } from '@leastwise/base'
-import type { Position } from '../entry.ts'
-import { FILE_KIND } from '../format/file-header.ts'
-import { FRAME_TYPE } from '../format/frame.ts'
-import type { HardState } from '../format/hard-state.ts'
+import type { Position } from '@leastwise/raftlog/entry.ts'
+import { FILE_KIND } from '@leastwise/raftlog/format/file-header.ts'
+import type { HardState } from '@leastwise/raftlog/format/hard-state.ts'
 import type { Commit } from './commit-loop.ts'
 import type { ScannedLog, Segment } from './directory-scan.ts'
+import { FRAME_TYPE } from './frame.ts'
 import type { LogContext } from './log-context.ts'
 import type { SealedFile } from './sealed-file.ts'
 import { type FirstFrames, publishSegment, segmentOf, writeCommit } from './segment-file.ts'

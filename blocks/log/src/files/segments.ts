@@ -1,8 +1,8 @@
 // A log is a chain of segment files. `segment-writer.ts` writes at its end. This file adds the calls that concern the
 // whole chain: reading it, encrypting it with a new data key, and removing the segments that a snapshot covers.
 
+import type { Entry, Position, Snapshot } from '@leastwise/raftlog/entry.ts'
 import type { ChainPlace } from '../anchor/chain-place.ts'
-import type { Entry, Position, Snapshot } from '../entry.ts'
 import type { NextKey } from '../keys/log-keys.ts'
 import type { Segment } from './directory-scan.ts'
 import type { LogContext } from './log-context.ts'

@@ -1,9 +1,9 @@
 // Decides whether an obsolete segment file is removed, or kept for a new segment to overwrite, which is faster. A file
 // is never reused while a reader may have it open, if it has data under a former key, or in the log of a Raft node.
 
-import { generationOf } from '../format/file-header.ts'
-import { temporaryName } from '../format/file-names.ts'
+import { generationOf } from '@leastwise/raftlog/format/file-header.ts'
 import type { Segment } from './directory-scan.ts'
+import { temporaryName } from './file-names.ts'
 import type { LogContext } from './log-context.ts'
 
 // Specification: writing of files

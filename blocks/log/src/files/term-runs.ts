@@ -1,6 +1,6 @@
 // Raft compares the terms of entries at each append. This table gives the log those terms without a read of its files.
 
-import type { Position } from '../entry.ts'
+import type { Position } from '@leastwise/raftlog/entry.ts'
 
 /** Maps indices to terms. It stores only the indices at which the term changes, so it is small even for a long log. */
 export interface TermRuns {

@@ -1,4 +1,5 @@
-import { type DecodedHeader, generationOf } from '../format/file-header.ts'
+import { type DecodedHeader, generationOf } from '@leastwise/raftlog/format/file-header.ts'
+import type { CipherSuite, ReadHandle } from '@leastwise/raftlog/ports.ts'
 import {
   decodeFrameHead,
   type FoundHead,
@@ -6,8 +7,7 @@ import {
   FRAME_MARK,
   FRAME_OVERHEAD_BYTES,
   MAX_FRAME_BYTES,
-} from '../format/frame.ts'
-import type { CipherSuite, ReadHandle } from '../ports.ts'
+} from './frame.ts'
 
 /** Describes the bytes after the last authentic frame of the last segment. */
 export interface Tail {

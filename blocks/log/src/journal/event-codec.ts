@@ -1,6 +1,6 @@
 import { checkBytes } from '@leastwise/base'
-import { RaftLogError } from '../errors.ts'
-import { decodePlainData, encodePlainData } from './app-state/plain-data.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { decodePlainData, encodePlainData } from '../app-state/plain-data.ts'
 
 /**
  * Encodes an event, or any other plain data, as bytes for a log entry. Unlike JSON, the encoding keeps bytes, dates,

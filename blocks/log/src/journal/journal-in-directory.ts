@@ -2,15 +2,15 @@
 //
 // `recovery` opens the log again after a failed write, and `recovery.current()` is that failure, or null.
 
-import { isDiskFullError } from '@leastwise/base/node'
-import { RaftLogError } from '../../errors.ts'
-import { clearWrapper } from '../../keys/key-wrapper.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { clearWrapper } from '@leastwise/raftlog/keys/key-wrapper.ts'
+import { isDiskFullError } from '@leastwise/storage/directory/data-directory.ts'
 import { StateHistory } from '../app-state/history.ts'
 import { openLogStore } from '../app-state/log-store.ts'
 import type { AppStateRecord } from '../app-state/records.ts'
 import { createUnlockKeyWrapper } from '../keys/unlock-keys.ts'
-import { type LogDirectoryOptions, openLogInDirectory } from '../log/log-in-directory.ts'
-import { createLogRecovery } from '../log/log-recovery.ts'
+import { type LogDirectoryOptions, openLogInDirectory } from '../open/log-in-directory.ts'
+import { createLogRecovery } from '../open/log-recovery.ts'
 import { decodeSnapshot, encodeEntry } from './journal-records.ts'
 import type { JournalSnapshots, JournalStorage } from './journal-types.ts'
 

@@ -3,8 +3,12 @@
 // The events that the block stores are the journal's entries and snapshots, in base64.
 
 import { checkArgument, errorCodeOf, FUNCTION } from '@leastwise/base'
-import { type BlockState, openBlock, openBlockState, type Store, systemClock } from '@leastwise/base/node'
-import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { RaftLogError, type RaftLogErrorCode } from '@leastwise/raftlog/errors.ts'
+import { openBlock } from '@leastwise/storage/block/open-block.ts'
+import { openBlockState } from '@leastwise/storage/state/block-state.ts'
+import type { BlockState } from '@leastwise/storage/state/state-types.ts'
+import type { Store } from '@leastwise/storage/stores/store.ts'
 import { StateHistory } from '../app-state/history.ts'
 import { asBuffer, putBase64String, TextWriter } from '../app-state/large-text.ts'
 import { decodeSnapshot, encodeEntry } from './journal-records.ts'

@@ -1,7 +1,7 @@
 // Encodes and decodes the entries and snapshots of a journal.
 
-import { MAX_ENTRY_BYTES } from '../../entry.ts'
-import { RaftLogError } from '../../errors.ts'
+import { MAX_ENTRY_BYTES } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { StateHistory } from '../app-state/history.ts'
 import { decodeUtf8 } from '../app-state/large-text.ts'
 import { checkEntrySize } from '../app-state/log-store.ts'

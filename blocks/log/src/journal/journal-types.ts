@@ -1,7 +1,8 @@
 // The public types of `openJournal`, and the interface of its two storages.
 
-import type { BlockEvent, Store } from '@leastwise/base/node'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '@leastwise/raftlog/ports.ts'
+import type { BlockEvent } from '@leastwise/storage/block/block-events.ts'
+import type { Store } from '@leastwise/storage/stores/store.ts'
 import type { StateHistory } from '../app-state/history.ts'
 import type { AppStateRecord } from '../app-state/records.ts'
 import type { Versioned } from '../app-state/rules.ts'

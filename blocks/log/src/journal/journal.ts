@@ -12,7 +12,7 @@ import {
   readOptions,
   textRule,
 } from '@leastwise/base'
-import { BLOCK_OPTIONS } from '@leastwise/base/node'
+import { BLOCK_OPTIONS } from '@leastwise/storage/block/open-block.ts'
 import { parseVersionedDeciders } from '../app-state/rules.ts'
 import { type AnyOptions, type DeciderJournal, type JournalOptions, type StoreJournalOptions } from './journal-types.ts'
 

@@ -3,8 +3,10 @@
 
 import { hash } from 'node:crypto'
 import { copyWithKeys, decodeUnlockKey, findCredential, readOptions, STRING_OR_BYTES } from '@leastwise/base'
-import { createEmit, emitWarning, systemClock } from '@leastwise/base/node'
-import { RaftLogError } from '../../errors.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { createEmit } from '@leastwise/storage/block/emit-events.ts'
 import { StateHistory } from '../app-state/history.ts'
 import { keepCommand } from '../app-state/keep-command.ts'
 import { AppState } from '../app-state/own-state.ts'

@@ -1,7 +1,7 @@
 import { checkBytes, type Rules, readOptions } from '@leastwise/base'
+import { ANY_NUMBER, CLOCK } from '@leastwise/raftlog/port-rules.ts'
+import type { Clock, DataKeyCache } from '@leastwise/raftlog/ports.ts'
 import { LRUCache } from 'lru-cache'
-import { ANY_NUMBER, CLOCK } from '../../port-rules.ts'
-import type { Clock, DataKeyCache } from '../../ports.ts'
 
 /** Options of {@link dataKeyCache}. */
 export interface DataKeyCacheOptions {

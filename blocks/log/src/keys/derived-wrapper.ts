@@ -1,5 +1,4 @@
 import { concatBytes, formatHex, ownWrapper } from '@leastwise/base'
-import type { KeyWrapper, RandomSource } from '../ports.ts'
 import {
   checkUnlockKey,
   type Hash512,
@@ -9,8 +8,9 @@ import {
   UNLOCK_KEY_BYTES,
   unlockKeyId,
   WRAPPER_SALT_BYTES,
-} from './key-wrapper.ts'
-import { BOX_NONCE_BYTES, hash512, openBox, sealBox } from './secretbox.ts'
+} from '@leastwise/raftlog/keys/key-wrapper.ts'
+import { BOX_NONCE_BYTES, hash512, openBox, sealBox } from '@leastwise/raftlog/keys/secretbox.ts'
+import type { KeyWrapper, RandomSource } from '@leastwise/raftlog/ports.ts'
 
 /** A key wrapper for an unlock key that still works after the unlock key is wiped. See {@link derivedKeyWrapper}. */
 export interface DerivedKeyWrapper extends KeyWrapper {

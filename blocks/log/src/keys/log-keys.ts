@@ -2,10 +2,9 @@
 // stored only after it has been unwrapped once, so a faulty wrapper cannot make the log unreadable.
 
 import { formatHex } from '@leastwise/base'
-import { closedLog } from '../contract/append-rules.ts'
-import { RaftLogError } from '../errors.ts'
-import { createDek, dekId, deriveFileKey, type FileKeyContext } from '../format/data-key.ts'
-import type { Aead, CipherSuite, DataKeyCache, KeyStore, KeyWrapper, RandomSource } from '../ports.ts'
+import { closedLog } from '@leastwise/raftlog/contract/append-rules.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { createDek, dekId, deriveFileKey, type FileKeyContext } from '@leastwise/raftlog/format/data-key.ts'
 import {
   decodeKeyring,
   encodeKeyring,
@@ -14,7 +13,8 @@ import {
   openKeyring,
   unwrapKey,
   wrapBoundKey,
-} from './keyring.ts'
+} from '@leastwise/raftlog/keys/keyring.ts'
+import type { Aead, CipherSuite, DataKeyCache, KeyStore, KeyWrapper, RandomSource } from '@leastwise/raftlog/ports.ts'
 import { createRingReplacer } from './replace-ring.ts'
 
 /**

@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isBytes } from '@leastwise/base'
-import type { KeyStore } from '../../ports.ts'
+import type { KeyStore } from '@leastwise/raftlog/ports.ts'
 
 /** The timers are real, because a clock for tests may stand still. */
 const RETRY_PAUSES_MS = [0, 50, 200, 750, 2000, 2000]

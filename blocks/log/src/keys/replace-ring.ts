@@ -2,8 +2,8 @@
 // ring counts only once the store has returned it unchanged.
 
 import { equalBytes } from '@leastwise/base'
-import { RaftLogError } from '../errors.ts'
-import type { KeyStore, KeyWrapper } from '../ports.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import type { KeyStore, KeyWrapper } from '@leastwise/raftlog/ports.ts'
 
 interface EncodedRing {
   readonly bytes: Uint8Array

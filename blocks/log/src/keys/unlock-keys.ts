@@ -3,11 +3,11 @@
 
 import { hash } from 'node:crypto'
 import { decodeUnlockKey, findCredential, ownWrapper } from '@leastwise/base'
-import { systemRandom } from '@leastwise/base/node'
-import type { SealedLog } from '../../contract/sealed-log.ts'
-import { RaftLogError } from '../../errors.ts'
-import { type DerivedKeyWrapper, derivedKeyWrapper } from '../../keys/derived-wrapper.ts'
-import type { KeyWrapper } from '../../ports.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import type { KeyWrapper } from '@leastwise/raftlog/ports.ts'
+import { type DerivedKeyWrapper, derivedKeyWrapper } from './derived-wrapper.ts'
 
 /** Returns the key wrapper (which encrypts other keys) for an unlock key, and wipes the parsed unlock key. */
 export function createUnlockKeyWrapper(unlockKey: string | Uint8Array): DerivedKeyWrapper {

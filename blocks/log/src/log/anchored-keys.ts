@@ -1,7 +1,7 @@
 // Ties the stored keys of a log to its rollback anchor, so that an attacker cannot bring back an older key ring.
 
+import type { KeyStore, KeyWrapper } from '@leastwise/raftlog/ports.ts'
 import type { AnchorGuard } from '../anchor/anchor-guard.ts'
-import type { KeyStore, KeyWrapper } from '../ports.ts'
 
 /** Wraps a key store so that the anchor gets the digest of each key ring before the ring is saved. */
 export const anchoredKeys = (store: KeyStore, guard: AnchorGuard): KeyStore => ({

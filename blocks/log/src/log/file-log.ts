@@ -14,10 +14,21 @@ import {
   readOptions,
   STRING,
 } from '@leastwise/base'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { isLogId, TAG_BYTES } from '@leastwise/raftlog/format/file-header.ts'
+import { checkLock, checkWrapper } from '@leastwise/raftlog/keys/key-wrapper.ts'
+import { ANY_NUMBER, FILES, KEYS, RANDOM, SUITE, WRAPPER } from '@leastwise/raftlog/port-rules.ts'
+import type {
+  CipherSuite,
+  DataKeyCache,
+  KeyStore,
+  KeyWrapper,
+  LogFiles,
+  RandomSource,
+} from '@leastwise/raftlog/ports.ts'
 import { type AnchorGuard, openAnchorGuard } from '../anchor/anchor-guard.ts'
 import { ANCHORING, type Anchoring } from '../anchor/anchoring.ts'
-import type { SealedLog } from '../contract/sealed-log.ts'
-import { RaftLogError } from '../errors.ts'
 import { holdsLog, scanDirectory } from '../files/directory-scan.ts'
 import type { LogContext } from '../files/log-context.ts'
 import { takeNextFiles } from '../files/next-files.ts'
@@ -25,11 +36,7 @@ import { checkRestored } from '../files/restore-mark.ts'
 import type { SegmentsStart } from '../files/segment-writer.ts'
 import { openSegments, type Segments } from '../files/segments.ts'
 import { termRuns } from '../files/term-runs.ts'
-import { isLogId, TAG_BYTES } from '../format/file-header.ts'
-import { checkLock, checkWrapper } from '../keys/key-wrapper.ts'
 import { createLogKeys, openLogKeys } from '../keys/log-keys.ts'
-import { ANY_NUMBER, FILES, KEYS, RANDOM, SUITE, WRAPPER } from '../port-rules.ts'
-import type { CipherSuite, DataKeyCache, KeyStore, KeyWrapper, LogFiles, RandomSource } from '../ports.ts'
 import { anchoredKeys, proveKeys, settleKeys } from './anchored-keys.ts'
 import { anchoredSegments } from './anchored-segments.ts'
 import { liveLog } from './live-log.ts'

@@ -1,6 +1,6 @@
-import { checkSnapshot, settledIndex, withTrueTerm } from '../contract/append-rules.ts'
-import type { Snapshot } from '../entry.ts'
-import type { KeyWrapper } from '../ports.ts'
+import { checkSnapshot, settledIndex, withTrueTerm } from '@leastwise/raftlog/contract/append-rules.ts'
+import type { Snapshot } from '@leastwise/raftlog/entry.ts'
+import type { KeyWrapper } from '@leastwise/raftlog/ports.ts'
 import type { OpenLogParts } from './open-log-parts.ts'
 
 /** Options of a change of the data key. */

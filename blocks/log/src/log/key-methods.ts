@@ -1,13 +1,13 @@
 import { isThenable } from '@leastwise/base'
-import { checkSnapshot } from '../contract/append-rules.ts'
-import { type RotationOptions, readRotationOptions, type SealedLog } from '../contract/sealed-log.ts'
-import type { Snapshot } from '../entry.ts'
+import { checkSnapshot } from '@leastwise/raftlog/contract/append-rules.ts'
+import { copySnapshot } from '@leastwise/raftlog/contract/own-copies.ts'
+import { type RotationOptions, readRotationOptions, type SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import type { Snapshot } from '@leastwise/raftlog/entry.ts'
+import { checkLock, isClear } from '@leastwise/raftlog/keys/key-wrapper.ts'
+import type { KeyWrapper } from '@leastwise/raftlog/ports.ts'
 import { readNewest } from '../files/snapshot-file.ts'
-import { checkLock, isClear } from '../keys/key-wrapper.ts'
-import type { KeyWrapper } from '../ports.ts'
 import { keyChange } from './key-change.ts'
 import type { OpenLogParts } from './open-log-parts.ts'
-import { copySnapshot } from './own-copies.ts'
 
 /** Creates the methods that change the data key of an open log, or its key wrapper. */
 export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewrap' | 'rotateDek'> {

@@ -2,9 +2,10 @@
 // turns in the queue `maintain`, beside the appends. After a failed write, the log refuses all further writes.
 
 import { createSerialQueue, lendFields } from '@leastwise/base'
-import { closedLog } from '../contract/append-rules.ts'
-import type { Repair, SealedLog } from '../contract/sealed-log.ts'
-import { RaftLogError } from '../errors.ts'
+import { closedLog } from '@leastwise/raftlog/contract/append-rules.ts'
+import { copySnapshot } from '@leastwise/raftlog/contract/own-copies.ts'
+import type { Repair, SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { commitLoop } from '../files/commit-loop.ts'
 import type { LogContext } from '../files/log-context.ts'
 import type { Segments } from '../files/segments.ts'
@@ -13,7 +14,6 @@ import { keyMethods } from './key-methods.ts'
 import { logReads } from './log-reads.ts'
 import { type KeptSnapshot, logSnapshots } from './log-snapshots.ts'
 import { logWrites } from './log-writes.ts'
-import { copySnapshot } from './own-copies.ts'
 
 /** Options of {@link liveLog}. */
 export interface LiveLogParts {

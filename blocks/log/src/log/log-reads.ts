@@ -1,8 +1,8 @@
-import { checkFrom, checkIndex, toLastIndex } from '../contract/append-rules.ts'
-import { type EntryRange, readEntryRange, type SealedLog } from '../contract/sealed-log.ts'
-import type { Entry, Position } from '../entry.ts'
+import { checkFrom, checkIndex, toLastIndex } from '@leastwise/raftlog/contract/append-rules.ts'
+import { flatten } from '@leastwise/raftlog/contract/flatten.ts'
+import { type EntryRange, readEntryRange, type SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import type { Entry, Position } from '@leastwise/raftlog/entry.ts'
 import type { Segments } from '../files/segments.ts'
-import { flatten } from './flatten.ts'
 
 /**
  * Creates the methods that read the entries of an open log.

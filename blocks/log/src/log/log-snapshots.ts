@@ -1,16 +1,16 @@
 // Saves and installs the snapshots of an open log. An older snapshot or segment is removed only after the snapshot that
 // replaces it is durable under its final name.
 
-import { checkCompaction, checkSnapshot, withTrueTerm } from '../contract/append-rules.ts'
-import type { SealedLog } from '../contract/sealed-log.ts'
-import type { Position, Snapshot } from '../entry.ts'
+import { checkCompaction, checkSnapshot, withTrueTerm } from '@leastwise/raftlog/contract/append-rules.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import type { Position, Snapshot } from '@leastwise/raftlog/entry.ts'
+import type { HardState } from '@leastwise/raftlog/format/hard-state.ts'
 import type { CommitLoop } from '../files/commit-loop.ts'
+import { snapshotName } from '../files/file-names.ts'
 import type { LogContext } from '../files/log-context.ts'
 import type { SealedFile } from '../files/sealed-file.ts'
 import type { Segments } from '../files/segments.ts'
 import { publishSnapshot, sealSnapshot, writeSnapshot } from '../files/snapshot-file.ts'
-import { snapshotName } from '../format/file-names.ts'
-import type { HardState } from '../format/hard-state.ts'
 
 /** The newest durable snapshot. */
 export interface KeptSnapshot {

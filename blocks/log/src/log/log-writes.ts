@@ -9,13 +9,13 @@ import {
   checkState,
   checkTerm,
   checkTruncation,
-} from '../contract/append-rules.ts'
-import { readAppendOptions, readInstallOptions, type SealedLog } from '../contract/sealed-log.ts'
-import type { Snapshot } from '../entry.ts'
+} from '@leastwise/raftlog/contract/append-rules.ts'
+import { copySnapshot, copyState } from '@leastwise/raftlog/contract/own-copies.ts'
+import { readAppendOptions, readInstallOptions, type SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import type { Snapshot } from '@leastwise/raftlog/entry.ts'
+import type { HardState } from '@leastwise/raftlog/format/hard-state.ts'
 import type { Queued } from '../files/commit-loop.ts'
-import type { HardState } from '../format/hard-state.ts'
 import type { OpenLogParts } from './open-log-parts.ts'
-import { copySnapshot, copyState } from './own-copies.ts'
 
 type LogWrites = Pick<Required<SealedLog>, 'append' | 'installSnapshot' | 'saveState' | 'truncate'>
 

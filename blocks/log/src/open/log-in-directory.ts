@@ -8,22 +8,20 @@
 
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import {
-  emitWarning,
-  openDirectories,
-  prepareDataDirectory,
-  resolveDataDirectory,
-  retryUntilDirectoryFree,
-  syncDirectory,
-  unsetUnlockKeyError,
-  withCallerStack,
-} from '@leastwise/base/node'
-import type { SealedLog } from '../../contract/sealed-log.ts'
-import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
-import { clearWrapper } from '../../keys/key-wrapper.ts'
-import type { Clock, KeyStore, KeyWrapper } from '../../ports.ts'
+import { withCallerStack } from '@leastwise/base/node/caller-stack.ts'
+import { syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
+import { unsetUnlockKeyError } from '@leastwise/base/node/unlock-key.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { RaftLogError, type RaftLogErrorCode } from '@leastwise/raftlog/errors.ts'
+import { clearWrapper } from '@leastwise/raftlog/keys/key-wrapper.ts'
+import { fileKeyStore } from '@leastwise/raftlog/node/file-key-store.ts'
+import type { Clock, KeyStore, KeyWrapper } from '@leastwise/raftlog/ports.ts'
+import { resolveDataDirectory } from '@leastwise/storage/directory/adopt-directory.ts'
+import { prepareDataDirectory } from '@leastwise/storage/directory/data-directory.ts'
+import { openDirectories } from '@leastwise/storage/directory/open-directories.ts'
+import { retryUntilDirectoryFree } from '@leastwise/storage/directory/wait-for-directory.ts'
 import { isListening, listenIn } from '../disk/holder-socket.ts'
-import { fileKeyStore } from '../keys/file-key-store.ts'
 import { createUnlockKeys, type UnlockKeys } from '../keys/unlock-keys.ts'
 import { createLog, type LogOptions, openLog } from './open-log.ts'
 import { openReopenableLog, type ReopenableLog } from './reopenable-log.ts'

@@ -2,8 +2,8 @@
 // no restart.
 
 import { asError, createNotifier, errorCodeOf, isError, type Notifier } from '@leastwise/base'
-import { isDiskFullError } from '@leastwise/base/node'
-import type { SealedLog } from '../../contract/sealed-log.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { isDiskFullError } from '@leastwise/storage/directory/data-directory.ts'
 import type { ReopenableLog } from './reopenable-log.ts'
 
 /** Each opening reads the whole log. So a failed opening is followed by a pause that is this many times as long. */

@@ -2,16 +2,18 @@
 // of an opening are in `file-log.ts`.
 
 import { limit, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
-import { describeUnfitPlace, systemClock, systemRandom } from '@leastwise/base/node'
-import type { SealedLog } from '../../contract/sealed-log.ts'
-import { RaftLogError } from '../../errors.ts'
-import { createSealedLog, openSealedLog, type SealedLogParts } from '../../log/file-log.ts'
-import { ANY_NUMBER, CLOCK, FILES, KEYS, RANDOM, WRAPPER } from '../../port-rules.ts'
-import type { Clock, LogFiles, RandomSource } from '../../ports.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
+import { ANY_NUMBER, CLOCK, FILES, KEYS, RANDOM, WRAPPER } from '@leastwise/raftlog/port-rules.ts'
+import type { Clock, LogFiles, RandomSource } from '@leastwise/raftlog/ports.ts'
+import { describeUnfitPlace } from '@leastwise/storage/directory/replaced-places.ts'
 import { nodeFiles } from '../disk/node-files.ts'
-import { nodeCipherSuite } from '../keys/cipher-suite.ts'
 import { dataKeyCache } from '../keys/data-key-cache.ts'
 import { patientKeyStore } from '../keys/patient-key-store.ts'
+import { createSealedLog, openSealedLog, type SealedLogParts } from '../log/file-log.ts'
 
 /** Options of {@link createLog} and {@link openLog}: the log's directory, ids and keys. */
 export interface LogOptions

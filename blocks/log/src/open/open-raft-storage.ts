@@ -13,11 +13,12 @@ import {
   UNLOCK_KEYS,
   WHOLE_NUMBER,
 } from '@leastwise/base'
-import { emitWarning, withCallerStack } from '@leastwise/base/node'
-import { RaftLogError } from '../../errors.ts'
-import { createWatchedRaftStorage } from '../../raft/raft-storage.ts'
-import type { OpenRaftStorage } from '../../raft/raft-storage-types.ts'
+import { withCallerStack } from '@leastwise/base/node/caller-stack.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import type { OpenRaftStorage } from '@leastwise/raftlog/contract/raft-storage-types.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { createUnlockKeyWrapper, lockWhole } from '../keys/unlock-keys.ts'
+import { createWatchedRaftStorage } from '../raft/raft-storage.ts'
 import { openLogInDirectory } from './log-in-directory.ts'
 
 /** Options of {@link openRaftStorage}. */

@@ -5,10 +5,12 @@
 
 import { open, rm } from 'node:fs/promises'
 import { asError } from '@leastwise/base'
-import { isDiskFullError, syncFile, systemRandom } from '@leastwise/base/node'
-import type { SealedLog } from '../../contract/sealed-log.ts'
-import { RaftLogError } from '../../errors.ts'
-import type { LogFiles } from '../../ports.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { syncFile } from '@leastwise/base/node/platform.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import type { LogFiles } from '@leastwise/raftlog/ports.ts'
+import { isDiskFullError } from '@leastwise/storage/directory/data-directory.ts'
 import { nodeFiles } from '../disk/node-files.ts'
 import { type LogOptions, openLog } from './open-log.ts'
 

@@ -1,5 +1,5 @@
 import { copyBytes, equalBytes } from '@leastwise/base'
-import type { RaftEntry } from './raft-storage-types.ts'
+import type { RaftEntry } from '@leastwise/raftlog/contract/raft-storage-types.ts'
 
 type EntryPosition = Pick<RaftEntry, 'index' | 'term'>
 

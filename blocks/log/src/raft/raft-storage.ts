@@ -2,12 +2,17 @@
 // memory only when it is durable. So a node never reads, or tells its peers, anything that a crash could take back.
 
 import { checkWholeNumber, createSerialQueue, handOver, lendFields, type SerialQueue } from '@leastwise/base'
-import { checkCompaction, checkFrom, checkInstalled } from '../contract/append-rules.ts'
-import type { SealedLog } from '../contract/sealed-log.ts'
-import type { Snapshot } from '../entry.ts'
-import type { HardState } from '../format/hard-state.ts'
+import { checkCompaction, checkFrom, checkInstalled } from '@leastwise/raftlog/contract/append-rules.ts'
+import type {
+  OpenRaftStorage,
+  RaftEntry,
+  RaftHardState,
+  RaftSnapshot,
+} from '@leastwise/raftlog/contract/raft-storage-types.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import type { Snapshot } from '@leastwise/raftlog/entry.ts'
+import type { HardState } from '@leastwise/raftlog/format/hard-state.ts'
 import { EntryCache } from './entry-cache.ts'
-import type { OpenRaftStorage, RaftEntry, RaftHardState, RaftSnapshot } from './raft-storage-types.ts'
 import {
   type CopiedUpdate,
   checkUpdate,

@@ -11,11 +11,17 @@ import {
   type Rules,
   readOptions,
 } from '@leastwise/base'
-import { checkEntries, checkState, checkTerm } from '../contract/append-rules.ts'
-import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
-import type { HardState } from '../format/hard-state.ts'
+import { checkEntries, checkState, checkTerm } from '@leastwise/raftlog/contract/append-rules.ts'
+import type {
+  RaftEntry,
+  RaftHardState,
+  RaftSnapshot,
+  RaftStorage,
+  RaftUpdate,
+} from '@leastwise/raftlog/contract/raft-storage-types.ts'
+import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/entry.ts'
+import type { HardState } from '@leastwise/raftlog/format/hard-state.ts'
 import type { EntryCache } from './entry-cache.ts'
-import type { RaftEntry, RaftHardState, RaftSnapshot, RaftStorage, RaftUpdate } from './raft-storage-types.ts'
 
 /** A {@link RaftUpdate} whose types are checked, and whose bytes are copied. */
 export interface CopiedUpdate {

@@ -5,8 +5,10 @@
 import { constants, type FileHandle, open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { errorCodeOf } from '@leastwise/base'
-import { type Block, emitWarning, syncDirectory } from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
+import { syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 
 /** A node id and a cluster id, with any spaces or punctuation between them. */
 const ENTRY = /\b([0-9a-z]{25})\W+([0-9a-z]{25})\b/g

@@ -6,9 +6,9 @@
 import { randomBytes } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { createSecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'
-import type { ClientChains } from '../../tls/client-chains.ts'
-import type { HotTls } from '../../tls/hot-tls-types.ts'
-import { serverOf, sessionIdContextOf } from '../../tls/private-fields.ts'
+import type { ClientChains } from '@leastwise/mtls/tls/client-chains.ts'
+import type { HotTls } from '@leastwise/mtls/tls/hot-tls-types.ts'
+import { serverOf, sessionIdContextOf } from '@leastwise/mtls/tls/private-fields.ts'
 
 /**
  * Creates TLS options for servers that automatically use each new certificate of a {@link HotTls}, without a call of

@@ -4,20 +4,25 @@
 // A dialer opens TLS connections with the current certificate.
 
 import { checkHasProperty, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
-import type { Role } from '../../../certificate/node-identity.ts'
-import { IdentityError } from '../../../errors.ts'
-import { PEER_LIMIT_RULES, type PeerLimits } from '../../../verifying/peer-limits.ts'
-import type { ClosableDispatcher } from '../../tls/hot-dispatcher.ts'
-import { createGrpcChannel, type GrpcChannel, type GrpcModule, type HotGrpcOptions } from '../../tls/hot-grpc.ts'
-import type { Dialer } from '../../tls/hot-tls-types.ts'
-import { allChecks } from '../../tls/server-checks.ts'
-import type { ManagerServerName } from '../../tls/tls-options.ts'
+import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { PEER_LIMIT_RULES, type PeerLimits } from '@leastwise/identity/verifying/peer-limits.ts'
+import type { ClosableDispatcher } from '@leastwise/mtls/tls/hot-dispatcher.ts'
+import {
+  createGrpcChannel,
+  type GrpcChannel,
+  type GrpcModule,
+  type HotGrpcOptions,
+} from '@leastwise/mtls/tls/hot-grpc.ts'
+import type { Dialer } from '@leastwise/mtls/tls/hot-tls-types.ts'
+import { allChecks } from '@leastwise/mtls/tls/server-checks.ts'
+import type { ManagerServerName } from '@leastwise/mtls/tls/tls-options.ts'
 import {
   createUndiciAgents,
   type DispatcherOptions,
   type UndiciAgents,
   type UndiciModule,
-} from '../../tls/undici-agents.ts'
+} from '@leastwise/mtls/tls/undici-agents.ts'
 import { createClientCache } from './client-cache.ts'
 import { checksFor, poolKeyOf, readWantedServer } from './wanted-server.ts'
 

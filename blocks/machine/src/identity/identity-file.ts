@@ -5,7 +5,7 @@
 // - `identity-in-directory.ts` keeps it in files.
 // - `identity-in-store.ts` keeps it in the application's database.
 
-import type { Block } from '@leastwise/base/node'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import { openInDirectory } from './identity-in-directory.ts'
 import { openServerInStore, openWorkerInStore } from './identity-in-store.ts'
 import type { IdentityFile } from './identity-record.ts'

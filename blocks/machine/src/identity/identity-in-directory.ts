@@ -10,14 +10,14 @@
 // A key wrapper encrypts the key and `more` with the unlock key. Without an unlock key, `clearWrapper` takes its place,
 // and encrypts nothing.
 
-import type { Block } from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
-import type { KeyWrapper } from '../../../ports.ts'
-import { parseCsr } from '../../../request/csr.ts'
-import { openEvictionFile } from '../../disk/eviction-file.ts'
-import { filesInHeldDirectory } from '../../disk/files.ts'
-import { clearWrapper, type KeyFile, openKeyFile } from '../../keys/key-file.ts'
-import { credentialsOf } from '../credentials.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { KeyWrapper } from '@leastwise/identity/ports.ts'
+import { parseCsr } from '@leastwise/identity/request/csr.ts'
+import { openEvictionFile } from '@leastwise/mtls/key-file/eviction-file.ts'
+import { filesInHeldDirectory } from '@leastwise/mtls/key-file/files.ts'
+import { clearWrapper, type KeyFile, openKeyFile } from '@leastwise/mtls/key-file/key-file.ts'
+import { credentialsOf } from '@leastwise/server/protocol/credentials.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import { decodeIdentity, encodeIdentity, type IdentityJson, pendingKeyOf } from './identity-json.ts'
 import type { IdentityFile, IdentityRecord } from './identity-record.ts'
 

@@ -5,12 +5,15 @@
 // the CA would take one of them for a copied machine. So a worker replaces only keys that its own process has seen.
 
 import { errorCodeOf } from '@leastwise/base'
-import { type Block, type BlockState, openBlockState, systemDigest } from '@leastwise/base/node'
-import type { ClusterId } from '../../../certificate/node-identity.ts'
-import { IdentityError } from '../../../errors.ts'
-import type { EvictionView } from '../../../eviction/eviction-view.ts'
-import { decodeEvictionView, encodeEvictionView } from '../../../eviction/view-codec.ts'
-import type { EvictionFile } from '../../disk/eviction-file.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { EvictionView } from '@leastwise/membership/eviction/eviction-view.ts'
+import { decodeEvictionView, encodeEvictionView } from '@leastwise/membership/eviction/view-codec.ts'
+import type { EvictionFile } from '@leastwise/mtls/key-file/eviction-file.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
+import { openBlockState } from '@leastwise/storage/state/block-state.ts'
+import type { BlockState } from '@leastwise/storage/state/state-types.ts'
 import { decodeIdentity, encodeIdentity, type IdentityJson, toBase64 } from './identity-json.ts'
 import type { IdentityFile, IdentityRecord } from './identity-record.ts'
 

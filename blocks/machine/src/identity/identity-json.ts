@@ -1,9 +1,9 @@
 // Converts the record of an identity to the JSON that both storages keep, and back. Bytes are in base64.
 
-import { parseCsr } from '../../../request/csr.ts'
-import type { PendingKey } from '../../keys/next-key.ts'
-import type { TlsIdentity } from '../../tls/tls-options.ts'
-import { type Credentials, credentialsOf } from '../credentials.ts'
+import { parseCsr } from '@leastwise/identity/request/csr.ts'
+import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
+import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
+import { type Credentials, credentialsOf } from '@leastwise/server/protocol/credentials.ts'
 import type { IdentityRecord } from './identity-record.ts'
 
 type CredentialsJson = Record<keyof TlsIdentity, string>

@@ -1,10 +1,10 @@
 // The record with the keys and certificates of an identity, and the interface of its two storages.
 
-import type { ClusterId } from '../../../certificate/node-identity.ts'
-import type { KeyWrapper } from '../../../ports.ts'
-import type { EvictionFile } from '../../disk/eviction-file.ts'
-import type { PendingKey } from '../../keys/next-key.ts'
-import type { Credentials } from '../credentials.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { KeyWrapper } from '@leastwise/identity/ports.ts'
+import type { EvictionFile } from '@leastwise/mtls/key-file/eviction-file.ts'
+import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
+import type { Credentials } from '@leastwise/server/protocol/credentials.ts'
 
 /** The chain of a host certificate and its key, in PEM. */
 export interface HostPair {

@@ -8,11 +8,11 @@
 //    the CA's eviction list.
 
 import type { Clock } from '@leastwise/base'
-import { waitAtMost } from '@leastwise/base/node'
-import type { Validity } from '../../../certificate/validity.ts'
-import type { RenewalState } from '../../../renewal/renewal.ts'
-import { createRenewer, type Renewer } from '../../keys/renewer.ts'
-import type { Credentials } from '../credentials.ts'
+import { waitAtMost } from '@leastwise/base/node/clock.ts'
+import type { Validity } from '@leastwise/identity/certificate/validity.ts'
+import type { RenewalState } from '@leastwise/membership/renewal/renewal.ts'
+import { createRenewer, type Renewer } from '@leastwise/mtls/key-file/renewer.ts'
+import type { Credentials } from '@leastwise/server/protocol/credentials.ts'
 import { isOtherWriterError } from './identity-file.ts'
 import { type Attempts, createAttempts, mustRenewAtOnce, type RenewalParts } from './renewal-attempt.ts'
 import { pauseOfExpiredNode, spacingClockOf } from './renewal-pauses.ts'

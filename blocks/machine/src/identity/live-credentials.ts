@@ -9,8 +9,8 @@
 // | the certificate is from the new root | the new root | true            | the new root  |
 
 import { createSerialQueue } from '@leastwise/base'
-import { createTrigger, type Trigger } from '../../../renewal/trigger.ts'
-import type { Credentials } from '../credentials.ts'
+import { createTrigger, type Trigger } from '@leastwise/membership/renewal/trigger.ts'
+import type { Credentials } from '@leastwise/server/protocol/credentials.ts'
 import type { IdentityEvictions } from './identity-evictions.ts'
 import type { IdentityFile } from './identity-file.ts'
 import { leadsTo, replacedRoots } from './identity-roots.ts'

@@ -2,9 +2,9 @@
 // The CA was then probably restored. But a copy of the CA for tests looks the same, and a worker may lie, so both sides
 // only warn.
 
-import { emitWarning } from '@leastwise/base/node'
-import type { Eviction } from '../../../eviction/eviction.ts'
-import { createTrigger, type Trigger } from '../../../renewal/trigger.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import type { Eviction } from '@leastwise/membership/eviction/eviction.ts'
+import { createTrigger, type Trigger } from '@leastwise/membership/renewal/trigger.ts'
 
 // Limit: newest evictions whose loss an `openIdentity` notices.
 const MAX_LOST = 256

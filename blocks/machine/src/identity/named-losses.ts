@@ -2,7 +2,7 @@
 // refuses those nodes until a response omits them. The server's note may be wrong, and is not signed by the CA, so the
 // worker stores nothing of it.
 
-import type { HeldEvictions } from '../../../eviction/held-evictions.ts'
+import type { HeldEvictions } from '@leastwise/membership/eviction/held-evictions.ts'
 import { type CheckNotLost, lostEvictionRefusal } from './seen-evictions.ts'
 
 export interface NamedLosses {

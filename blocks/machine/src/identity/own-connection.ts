@@ -4,10 +4,10 @@
 import { Agent, type AgentOptions, type RequestOptions } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { type ConnectionOptions, connect as startTls } from 'node:tls'
-import { openStreamTunnel } from '../../streams/stream-tunnel.ts'
-import { HANDSHAKE_TIMEOUT_MS } from '../../tls/hot-tls.ts'
-import type { Dialer } from '../../tls/hot-tls-types.ts'
-import { secureWithin } from '../../tls/secure-within.ts'
+import { openStreamTunnel } from '@leastwise/mtls/streams/stream-tunnel.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '@leastwise/mtls/tls/hot-tls.ts'
+import type { Dialer } from '@leastwise/mtls/tls/hot-tls-types.ts'
+import { secureWithin } from '@leastwise/mtls/tls/secure-within.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
 
 export type Connect = JoiningIdentityOptions['connect']

@@ -2,12 +2,12 @@
 // has the request that it sends.
 
 import { asError, saysEvicted } from '@leastwise/base'
-import { emitWarning } from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
-import type { Eviction } from '../../../eviction/eviction.ts'
-import { evictionHitting } from '../../../eviction/eviction-set.ts'
-import { atTime } from '../../../helpers/duration.ts'
-import type { Credentials } from '../credentials.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { atTime } from '@leastwise/identity/helpers/duration.ts'
+import type { Eviction } from '@leastwise/membership/eviction/eviction.ts'
+import { evictionHitting } from '@leastwise/membership/eviction/eviction-set.ts'
+import type { Credentials } from '@leastwise/server/protocol/credentials.ts'
 import { isOtherWriterError, ONE_PROCESS } from './identity-file.ts'
 import { type ChooseKey, createKeyChoice } from './renewal-key.ts'
 import { type RequestParts, requestAndStore } from './renewal-request.ts'

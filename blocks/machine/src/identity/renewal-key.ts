@@ -8,11 +8,11 @@
 //   then repeats the request of the other one.
 
 import { equalBytes } from '@leastwise/base'
-import { isWithin } from '../../../certificate/validity.ts'
-import { addKeyLink } from '../../../recovery/key-links.ts'
-import { createCsr } from '../../../request/csr.ts'
-import { createPendingKey, type PendingKey } from '../../keys/next-key.ts'
-import { openSigner } from '../../keys/signer.ts'
+import { isWithin } from '@leastwise/identity/certificate/validity.ts'
+import { openSigner } from '@leastwise/identity/node/signer.ts'
+import { createCsr } from '@leastwise/identity/request/csr.ts'
+import { addKeyLink } from '@leastwise/membership/recovery/key-links.ts'
+import { createPendingKey, type PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 import type { IdentityFile } from './identity-file.ts'
 import type { LiveCredentials } from './live-credentials.ts'
 

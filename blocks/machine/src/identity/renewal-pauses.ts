@@ -1,7 +1,8 @@
 // Two pauses between the renewals of an identity that the schedule does not decide.
 
-import { type Block, systemClock } from '@leastwise/base/node'
-import { MAX_RECOVERY_GRACE_MS } from '../../../recovery/recoveries.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { MAX_RECOVERY_GRACE_MS } from '@leastwise/membership/recovery/recoveries.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import type { RenewalParts } from './renewal-attempt.ts'
 
 /** An expired node asks again after one to two times this pause, while it may still return. */

@@ -6,11 +6,16 @@
 //   an expired node, and of a node whose certificate the CA has lost in a restore.
 
 import { asError, errorCodeOf, saysEvicted } from '@leastwise/base'
-import type { Block } from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
-import type { PendingKey } from '../../keys/next-key.ts'
-import { type CertificateRequest, type Credentials, createRequestDeadline, requestCredentials } from '../credentials.ts'
-import type { ReturnClaim } from '../return-request.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
+import {
+  type CertificateRequest,
+  type Credentials,
+  createRequestDeadline,
+  requestCredentials,
+} from '@leastwise/server/protocol/credentials.ts'
+import type { ReturnClaim } from '@leastwise/server/protocol/return-request.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import type { IdentityEvictions } from './identity-evictions.ts'
 import type { IdentityTls } from './identity-tls.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'

@@ -2,8 +2,8 @@
 
 import type { Duplex } from 'node:stream'
 import { errorCodeOf } from '@leastwise/base'
-import type { Emit } from '@leastwise/base/node'
-import { provenNodeOf } from '../../tls/kept-verification.ts'
+import { provenNodeOf } from '@leastwise/mtls/tls/kept-verification.ts'
+import type { Emit } from '@leastwise/storage/block/block-events.ts'
 import { socketOf } from './identity-servers.ts'
 
 interface Client {

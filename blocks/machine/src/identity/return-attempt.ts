@@ -7,12 +7,16 @@
 // The claim is what a request says in its subject: the node's id, the time, and the key links.
 
 import { asError, equalBytes, errorCodeOf, saysEvicted } from '@leastwise/base'
-import { lastKeyLinkOf } from '../../../recovery/key-links.ts'
-import { parseCsr } from '../../../request/csr.ts'
-import type { PendingKey } from '../../keys/next-key.ts'
-import { openSigner } from '../../keys/signer.ts'
-import { type CertificateRequest, type Credentials, requestCredentials } from '../credentials.ts'
-import { createReturnRequest, type ReturnClaim, returnClaimOf } from '../return-request.ts'
+import { openSigner } from '@leastwise/identity/node/signer.ts'
+import { parseCsr } from '@leastwise/identity/request/csr.ts'
+import { lastKeyLinkOf } from '@leastwise/membership/recovery/key-links.ts'
+import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
+import {
+  type CertificateRequest,
+  type Credentials,
+  requestCredentials,
+} from '@leastwise/server/protocol/credentials.ts'
+import { createReturnRequest, type ReturnClaim, returnClaimOf } from '@leastwise/server/protocol/return-request.ts'
 import type { IdentityFile } from './identity-file.ts'
 
 /** A stored request is repeated for 50 minutes. The CA accepts it for an hour, and its clock may differ. */

@@ -6,12 +6,13 @@
 // node to its workers, in `named-losses.ts`. Only the server's own CA can add a note.
 
 import { asError } from '@leastwise/base'
-import { type Block, emitWarning } from '@leastwise/base/node'
-import { changedKeys, emptyShardedMap, lookUp } from '../../../collections/sharded-map.ts'
-import { IdentityError } from '../../../errors.ts'
-import type { Membership } from '../../../membership/membership-state.ts'
-import type { Ca } from '../ca/ca-types.ts'
-import { linkOf } from '../ca/read-ca-link.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { changedKeys, emptyShardedMap, lookUp } from '@leastwise/membership/collections/sharded-map.ts'
+import type { Membership } from '@leastwise/membership/membership/membership-state.ts'
+import type { Ca } from '@leastwise/server/ca/ca-types.ts'
+import { linkOf } from '@leastwise/server/ca/read-ca-link.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import { appendToEvictedFile, readEvictedFile } from './evicted-file.ts'
 
 const MAX_IDS_IN_WARNING = 256

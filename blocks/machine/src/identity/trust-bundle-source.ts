@@ -11,11 +11,12 @@ import {
   pemSpellings,
   STRING_OR_BYTES,
 } from '@leastwise/base'
-import { sendHttpRequest, systemDigest } from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
-import { MAX_TRUST_BUNDLE_BYTES } from '../../../verifying/trust-bundle.ts'
-import { patientConnect } from '../../tls/tls-options.ts'
-import { readPem } from '../given-files.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { MAX_TRUST_BUNDLE_BYTES } from '@leastwise/identity/verifying/trust-bundle.ts'
+import { sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
+import { patientConnect } from '@leastwise/mtls/tls/tls-options.ts'
+import { readPem } from '@leastwise/server/protocol/given-files.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
 
 type Source = NonNullable<JoiningIdentityOptions['trustBundle']>

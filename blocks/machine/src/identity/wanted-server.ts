@@ -3,12 +3,12 @@
 
 import type { PeerCertificate } from 'node:tls'
 import { readOptions } from '@leastwise/base'
-import { parseCertificate } from '../../../certificate/certificate.ts'
-import { roleName } from '../../../certificate/node-identity.ts'
-import { IdentityError } from '../../../errors.ts'
-import { hasPeerLimits, PEER_LIMIT_RULES, type PeerLimits } from '../../../verifying/peer-limits.ts'
-import type { ManagerServerName } from '../../tls/tls-options.ts'
-import { certifiedZone } from '../certified-zone.ts'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { roleName } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { hasPeerLimits, PEER_LIMIT_RULES, type PeerLimits } from '@leastwise/identity/verifying/peer-limits.ts'
+import type { ManagerServerName } from '@leastwise/mtls/tls/tls-options.ts'
+import { certifiedZone } from '@leastwise/server/protocol/certified-zone.ts'
 
 /** Checks the argument that names a server. The default is any manager. */
 export function readWantedServer(call: string, server: PeerLimits = { role: 'manager' }): PeerLimits {

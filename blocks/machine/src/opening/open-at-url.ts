@@ -2,7 +2,9 @@
 // first list of evictions.
 
 import { asError, createBackoff, createSlots, errorCodeOf, readMonotonic } from '@leastwise/base'
-import { type Block, emitWarning, waitAtMost } from '@leastwise/base/node'
+import { waitAtMost } from '@leastwise/base/node/clock.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import type { IdentityFile } from '../identity/identity-file.ts'
 import type { OpenIdentity, UrlIdentityOptions } from '../identity/identity-types.ts'
 import { type AskServers, isOutage } from '../protocol/server-list.ts'

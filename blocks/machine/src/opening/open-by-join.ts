@@ -7,9 +7,10 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { asError, errorCodeOf } from '@leastwise/base'
-import { type Block, emitWarning } from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
-import type { Credentials } from '../credentials.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { Credentials } from '@leastwise/server/protocol/credentials.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import { openReceivedEvictions } from '../identity/identity-evictions.ts'
 import { type IdentityFile, isOtherWriterError } from '../identity/identity-file.ts'
 import type { OpenIdentity } from '../identity/identity-types.ts'

@@ -5,19 +5,15 @@
 // The host certificate is a second, optional certificate for the machine's DNS names, for clients such as browsers.
 
 import { asError, errorCodeOf } from '@leastwise/base'
-import {
-  type Block,
-  emitWarning,
-  IDENTITY_LINK,
-  type IdentityLink,
-  isStoreFull,
-  LINK_VERSION,
-  withCallerStack,
-} from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
-import type { PeerIdentity } from '../../../verifying/verify.ts'
-import type { Ca } from '../ca/ca-types.ts'
-import { type Credentials, createRequestDeadline } from '../credentials.ts'
+import { withCallerStack } from '@leastwise/base/node/caller-stack.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { Ca } from '@leastwise/server/ca/ca-types.ts'
+import { type Credentials, createRequestDeadline } from '@leastwise/server/protocol/credentials.ts'
+import { IDENTITY_LINK, type IdentityLink, LINK_VERSION } from '@leastwise/storage/block/block-links.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
+import { isStoreFull } from '@leastwise/storage/stores/failure-reason.ts'
 import { createHostRenewal } from '../identity/host-renewal.ts'
 import type { IdentityEvictions } from '../identity/identity-evictions.ts'
 import type { IdentityFile } from '../identity/identity-file.ts'

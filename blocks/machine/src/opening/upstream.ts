@@ -1,10 +1,10 @@
 // A running identity reaches its CA in one of three ways: in its own process, at a URL, or by the application's
 // transport.
 
-import type { SendOptions } from '@leastwise/base/node'
-import type { Ca } from '../ca/ca-types.ts'
-import { linkOf } from '../ca/read-ca-link.ts'
-import type { Credentials } from '../credentials.ts'
+import type { Ca } from '@leastwise/server/ca/ca-types.ts'
+import { linkOf } from '@leastwise/server/ca/read-ca-link.ts'
+import type { Credentials } from '@leastwise/server/protocol/credentials.ts'
+import type { SendOptions } from '@leastwise/storage/block/block-links.ts'
 import type { AskHost } from '../identity/host-renewal.ts'
 import type { IdentityEvictions } from '../identity/identity-evictions.ts'
 import type { Identity } from '../identity/identity-types.ts'

@@ -6,7 +6,8 @@
 // There, `isOwn` says that `join` is a function of this package, and not of the application.
 
 import { type Clock, findCredential, joinSignals } from '@leastwise/base'
-import { IdentityError } from '../../../errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { IdentityRequestOptions } from '@leastwise/server/protocol/request-types.ts'
 import type { FetchToken, UrlIdentityOptions } from '../identity/identity-types.ts'
 import type { Joining } from '../identity/join.ts'
 import { agentThrough } from '../identity/own-connection.ts'
@@ -15,7 +16,6 @@ import { askFor } from '../protocol/ask-for.ts'
 import { fetchToken } from '../protocol/fetch-token.ts'
 import type { Message, RouteName } from '../protocol/messages.ts'
 import type { AskServers } from '../protocol/server-list.ts'
-import type { IdentityRequestOptions } from '../request-types.ts'
 import type { JoinRoute } from './join-route.ts'
 
 interface UrlClient extends Pick<Joining, 'connect'> {

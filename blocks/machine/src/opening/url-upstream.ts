@@ -1,7 +1,8 @@
 // What an identity with `url` asks of its servers once it has a certificate: evictions, secrets and host certificates.
 
 import { type Clock, saysEvicted } from '@leastwise/base'
-import { evictedNode } from '../../../membership/known-node.ts'
+import { evictedNode } from '@leastwise/membership/membership/known-node.ts'
+import type { IdentityRequestOptions } from '@leastwise/server/protocol/request-types.ts'
 import type { IdentityEvictions } from '../identity/identity-evictions.ts'
 import type { Identity } from '../identity/identity-types.ts'
 import { askFor } from '../protocol/ask-for.ts'
@@ -9,7 +10,6 @@ import { followEvictions } from '../protocol/follow-evictions.ts'
 import { type Message, parseMessage } from '../protocol/messages.ts'
 import { type Server, sendMessage } from '../protocol/send-message.ts'
 import type { AskServers } from '../protocol/server-list.ts'
-import type { IdentityRequestOptions } from '../request-types.ts'
 import type { Upstream } from './upstream.ts'
 
 /** Refuses the nodes whose lost eviction a response names. That happens before the caller applies its list. */

@@ -1,8 +1,8 @@
 // Gets a join token from a function of the application. A function that hangs or returns no token fails the attempt.
 
 import { awaitUnlessAborted, type Clock, checkArgument, decodeText, STRING_OR_BYTES } from '@leastwise/base'
-import { IdentityError } from '../../../errors.ts'
-import { createRequestDeadline } from '../credentials.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { createRequestDeadline } from '@leastwise/server/protocol/credentials.ts'
 import type { FetchToken } from '../identity/identity-types.ts'
 
 /**

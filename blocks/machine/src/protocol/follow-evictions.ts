@@ -6,9 +6,9 @@
 // `lost`, so that the server can warn its operator.
 
 import { asError, type Clock, createBackoff, errorCodeOf, readMonotonic } from '@leastwise/base'
-import { emitWarning } from '@leastwise/base/node'
-import { sleepOrWake } from '../../../renewal/sleep-or-wake.ts'
-import { createRequestDeadline } from '../credentials.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { sleepOrWake } from '@leastwise/membership/renewal/sleep-or-wake.ts'
+import { createRequestDeadline } from '@leastwise/server/protocol/credentials.ts'
 import type { IdentityEvictions } from '../identity/identity-evictions.ts'
 import type { Identity } from '../identity/identity-types.ts'
 import type { Message } from './messages.ts'

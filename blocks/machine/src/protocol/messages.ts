@@ -1,6 +1,6 @@
 // What both sides of `serveHttps` share. `docs/contributing/formats/block-protocol.md` specifies the protocol.
 
-import { IdentityError } from '../../../errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 
 /** No listener of the application sees a path with this start. */
 export const RESERVED_PATH = '/.leastwise/'

@@ -1,6 +1,6 @@
 // Reads the link of the join tokens for `serveHttps`. An application's own object with `redeem` has no link.
 
-import { checkLinkVersion, TOKENS_LINK, type TokensLink } from '@leastwise/base/node'
+import { checkLinkVersion, TOKENS_LINK, type TokensLink } from '@leastwise/storage/block/block-links.ts'
 
 export interface LinkedTokens {
   /** Reads the store of the tokens, if they have a link. */

@@ -4,7 +4,7 @@
 // A call without a result after a minute is overdue. It then frees its place, so that hung calls cannot block the
 // routes for ever. A route with very many overdue calls gets a much lower limit, until one of its calls succeeds.
 
-import { REQUEST_TIMEOUT_MS } from '../credentials.ts'
+import { REQUEST_TIMEOUT_MS } from '@leastwise/server/protocol/credentials.ts'
 import type { Route } from './server-routes.ts'
 import { MAX_UNAUTHENTICATED } from './unauthenticated-clients.ts'
 

@@ -2,7 +2,7 @@
 // failure leads to the next server.
 
 import { errorCodeOf } from '@leastwise/base'
-import { OUTDATED } from '@leastwise/base/node'
+import { OUTDATED } from '@leastwise/storage/block/block-links.ts'
 import { isRefusal, type Server } from './send-message.ts'
 
 export interface AskServers {

@@ -1,15 +1,21 @@
 import { concatBytes, formatHex, parseHex, type Rules, readPureOptions } from '@leastwise/base'
-import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../certificate/algorithms.ts'
-import { AUTHORITY_KEY_ID } from '../certificate/extensions.ts'
-import { explicit, implicit, SEQUENCE } from '../der/tags.ts'
-import { encodeElement, encodeSequence, encodeSigned, encodeTime, encodeUnsigned } from '../der/writer.ts'
-import { IdentityError } from '../errors.ts'
-import type { CertificateEviction, Eviction } from '../eviction/eviction.ts'
-import { checkEviction, REASON_CODES } from '../eviction/eviction-codec.ts'
-import { ANY_NUMBER, MILLISECONDS } from '../helpers/rules.ts'
-import type { Authority } from '../issuing/authority.ts'
-import { encodeExtension } from '../issuing/new-certificate.ts'
-import { formatPem } from '../pem/pem.ts'
+import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '@leastwise/identity/certificate/algorithms.ts'
+import { AUTHORITY_KEY_ID } from '@leastwise/identity/certificate/extensions.ts'
+import { explicit, implicit, SEQUENCE } from '@leastwise/identity/der/tags.ts'
+import {
+  encodeElement,
+  encodeSequence,
+  encodeSigned,
+  encodeTime,
+  encodeUnsigned,
+} from '@leastwise/identity/der/writer.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { ANY_NUMBER, MILLISECONDS } from '@leastwise/identity/helpers/rules.ts'
+import type { Authority } from '@leastwise/identity/issuing/authority.ts'
+import { encodeExtension } from '@leastwise/identity/issuing/new-certificate.ts'
+import { formatPem } from '@leastwise/identity/pem/pem.ts'
+import type { CertificateEviction, Eviction } from './eviction.ts'
+import { checkEviction, REASON_CODES } from './eviction-codec.ts'
 
 /** Options of {@link createCrl}. */
 export interface CrlOptions {

@@ -2,11 +2,11 @@
 // add or extend an eviction, but not withdraw it. The sequence number only grows, so peers can recognize an old list.
 
 import { checkOneOf, concatBytes, copyArgument, equalBytes } from '@leastwise/base'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { readCommand } from '@leastwise/identity/helpers/read-command.ts'
+import { ANY_NUMBER } from '@leastwise/identity/helpers/rules.ts'
+import type { Decider } from '@leastwise/identity/ports.ts'
 import { type Buckets, bucketOf, emptyBuckets, occupied, withBuckets } from '../collections/buckets.ts'
-import { IdentityError } from '../errors.ts'
-import { readCommand } from '../helpers/read-command.ts'
-import { ANY_NUMBER } from '../helpers/rules.ts'
-import type { Decider } from '../ports.ts'
 import { type Eviction, placeOf, targetOf } from './eviction.ts'
 import { byTarget, checkEviction, encodeEviction, entriesOf, readEviction, untilOf } from './eviction-codec.ts'
 import { type EvictionSet, emptyEvictionSet, lastInstantOf, withEvictions, withoutEnded } from './eviction-set.ts'

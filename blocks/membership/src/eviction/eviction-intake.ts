@@ -1,7 +1,7 @@
 // Receives an eviction list that may come in several messages: a signed header with the hashes of the parts, and then
 // the parts. The view, which is what this peer knows of evictions, changes only when the whole list is verified.
 
-import type { Digest } from '../ports.ts'
+import type { Digest } from '@leastwise/identity/ports.ts'
 import { unionOf } from './eviction-set.ts'
 import { advanceView, checkFollows, type EvictionView, withEvictionList } from './eviction-view.ts'
 import { type ListHead, readEntries } from './list-codec.ts'

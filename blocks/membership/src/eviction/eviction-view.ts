@@ -14,8 +14,8 @@ import {
   toNumber,
   wrongArgument,
 } from '@leastwise/base'
-import type { Certificate } from '../certificate/certificate.ts'
-import { IdentityError } from '../errors.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import { managerOfIntermediate } from '../intermediate/intermediate-manager.ts'
 import type { EvictionSubject } from './eviction.ts'
 import type { EvictionBook } from './eviction-book.ts'

@@ -13,11 +13,11 @@ import {
   runAll,
   VERIFIER,
 } from '@leastwise/base'
-import type { Certificate } from '../certificate/certificate.ts'
-import type { ClusterId } from '../certificate/node-identity.ts'
-import { IdentityError } from '../errors.ts'
-import { CLUSTER_ID, ROOTS, TIME } from '../helpers/rules.ts'
-import type { Digest, SignatureVerifier } from '../ports.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { CLUSTER_ID, ROOTS, TIME } from '@leastwise/identity/helpers/rules.ts'
+import type { Digest, SignatureVerifier } from '@leastwise/identity/ports.ts'
 import { MAX_EVICTIONS } from './eviction-book.ts'
 import { malformed } from './eviction-codec.ts'
 import { type OpenList, takeList, takePart } from './eviction-intake.ts'

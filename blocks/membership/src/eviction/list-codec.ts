@@ -2,11 +2,11 @@
 // untrusted input, so it bounds each length and accepts only one encoding. `signed-list.ts` verifies the signature.
 
 import { concatBytes } from '@leastwise/base'
-import { MAX_CERTIFICATE_BYTES } from '../certificate/certificate.ts'
-import { type ClusterId, parseClusterId } from '../certificate/node-identity.ts'
-import { IdentityError } from '../errors.ts'
-import type { SignatureAlgorithm } from '../key-types.ts'
-import { MAX_CHAIN_CERTIFICATES } from '../verifying/chain.ts'
+import { MAX_CERTIFICATE_BYTES } from '@leastwise/identity/certificate/certificate.ts'
+import { type ClusterId, parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { SignatureAlgorithm } from '@leastwise/identity/key-types.ts'
+import { MAX_CHAIN_CERTIFICATES } from '@leastwise/identity/verifying/chain.ts'
 import type { Eviction } from './eviction.ts'
 import { MAX_EVICTIONS } from './eviction-book.ts'
 import {

@@ -2,7 +2,7 @@
 // the hash of each part. So nobody can change, drop or reorder a part, and a peer decodes only bytes that the signer
 // wrote.
 
-import type { Digest } from '../ports.ts'
+import type { Digest } from '@leastwise/identity/ports.ts'
 import { type Eviction, placeOf, targetOf } from './eviction.ts'
 import { MAX_EVICTIONS } from './eviction-book.ts'
 import {

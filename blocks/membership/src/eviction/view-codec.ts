@@ -1,9 +1,9 @@
 import { checkArgument } from '@leastwise/base'
-import type { ClusterId } from '../certificate/node-identity.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { CLUSTER_ID } from '@leastwise/identity/helpers/rules.ts'
+import type { Digest } from '@leastwise/identity/ports.ts'
 import { BUCKETS, emptyBuckets, occupied, withBuckets } from '../collections/buckets.ts'
-import { IdentityError } from '../errors.ts'
-import { CLUSTER_ID } from '../helpers/rules.ts'
-import type { Digest } from '../ports.ts'
 import { MAX_EVICTIONS } from './eviction-book.ts'
 import type { EvictionView } from './eviction-view.ts'
 

@@ -1,6 +1,6 @@
-import { type Certificate, withFields } from '../certificate/certificate.ts'
-import { holderOf } from '../certificate/name.ts'
-import { isNodeId, type NodeId } from '../certificate/node-identity.ts'
+import { type Certificate, withFields } from '@leastwise/identity/certificate/certificate.ts'
+import { holderOf } from '@leastwise/identity/certificate/name.ts'
+import { isNodeId, type NodeId } from '@leastwise/identity/certificate/node-identity.ts'
 import { isEvicted, type Membership } from '../membership/membership-state.ts'
 import { INTERMEDIATE_UNIT } from './intermediate-profile.ts'
 

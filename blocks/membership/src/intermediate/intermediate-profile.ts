@@ -1,4 +1,4 @@
-import { DNS_NAME, EMAIL, IP_ADDRESS, URI } from '../certificate/alt-names.ts'
+import { DNS_NAME, EMAIL, IP_ADDRESS, URI } from '@leastwise/identity/certificate/alt-names.ts'
 import {
   AUTHORITY_KEY_ID,
   BASIC_CONSTRAINTS,
@@ -8,11 +8,11 @@ import {
   NAME_CONSTRAINTS,
   SERVER_AUTH,
   SUBJECT_KEY_ID,
-} from '../certificate/extensions.ts'
-import { type ClusterId, type Role, roleName } from '../certificate/node-identity.ts'
-import { CA_NAME, nodeDomain } from '../certificate/node-names.ts'
-import type { Zone } from '../certificate/zone.ts'
-import { explicit, implicit } from '../der/tags.ts'
+} from '@leastwise/identity/certificate/extensions.ts'
+import { type ClusterId, type Role, roleName } from '@leastwise/identity/certificate/node-identity.ts'
+import { CA_NAME, nodeDomain } from '@leastwise/identity/certificate/node-names.ts'
+import type { Zone } from '@leastwise/identity/certificate/zone.ts'
+import { explicit, implicit } from '@leastwise/identity/der/tags.ts'
 import {
   encodeElement,
   encodeOctets,
@@ -21,9 +21,9 @@ import {
   encodeText,
   encodeUnsigned,
   TRUE,
-} from '../der/writer.ts'
-import { CA_KEY_USAGE, encodeCritical, encodeExtension } from '../issuing/new-certificate.ts'
-import type { TrustDomain } from '../spiffe/spiffe-id.ts'
+} from '@leastwise/identity/der/writer.ts'
+import { CA_KEY_USAGE, encodeCritical, encodeExtension } from '@leastwise/identity/issuing/new-certificate.ts'
+import type { TrustDomain } from '@leastwise/identity/spiffe/spiffe-id.ts'
 
 /**
  * The organizational unit of an issuing intermediate. It is not a node role, so the certificate cannot serve as an

@@ -1,17 +1,16 @@
 import { copyArgument, equalBytes, readOptions } from '@leastwise/base'
-import { type Certificate, withFields } from '../../certificate/certificate.ts'
-import { encodeHolder } from '../../certificate/name.ts'
-import { type NodeSubject, parseNodeSubject } from '../../certificate/node-identity.ts'
-import type { Validity } from '../../certificate/validity.ts'
-import { IdentityError } from '../../errors.ts'
-import { inWords } from '../../helpers/duration.ts'
-import { encodeIntermediateExtensions, INTERMEDIATE_UNIT } from '../../intermediate/intermediate-profile.ts'
-import type { Authority } from '../../issuing/authority.ts'
-import { type IssueOptions, readIssueOptions } from '../../issuing/issue.ts'
-import { MIN_LIFETIME_MS, periodAround } from '../../issuing/lifetime.ts'
-import { drawSerial, KEY_ID_BYTES, signCertificate } from '../../issuing/new-certificate.ts'
-import { MAX_INTERMEDIATE_LIFETIME_MS } from '../../membership/membership.ts'
-import { type Csr, toCsr, verifyCsr } from '../../request/csr.ts'
+import { type Certificate, withFields } from '@leastwise/identity/certificate/certificate.ts'
+import { encodeHolder } from '@leastwise/identity/certificate/name.ts'
+import { type NodeSubject, parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Validity } from '@leastwise/identity/certificate/validity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { inWords } from '@leastwise/identity/helpers/duration.ts'
+import type { Authority } from '@leastwise/identity/issuing/authority.ts'
+import { type IssueOptions, readIssueOptions } from '@leastwise/identity/issuing/issue.ts'
+import { MIN_LIFETIME_MS, periodAround } from '@leastwise/identity/issuing/lifetime.ts'
+import { drawSerial, KEY_ID_BYTES, signCertificate } from '@leastwise/identity/issuing/new-certificate.ts'
+import { type Csr, toCsr, verifyCsr } from '@leastwise/identity/request/csr.ts'
+import { MAX_INTERMEDIATE_LIFETIME_MS } from '../membership/membership.ts'
 import {
   DEFAULT_INTERMEDIATE_LIFETIME_MS,
   INTERMEDIATE_GRANT,
@@ -19,6 +18,7 @@ import {
   MAX_INTERMEDIATE_ZONES,
   rolesOf,
 } from './intermediate-grant.ts'
+import { encodeIntermediateExtensions, INTERMEDIATE_UNIT } from './intermediate-profile.ts'
 
 /**
  * Issues an intermediate CA certificate to a manager. For a few days, the intermediate can issue certificates for nodes

@@ -1,4 +1,4 @@
-import { IdentityError } from '../errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import { isEvicted, type Membership, nodeOf } from './membership-state.ts'
 import type { NodeRecord } from './node-record.ts'
 

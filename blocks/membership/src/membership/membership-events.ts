@@ -1,5 +1,5 @@
-import type { NodeId, Role } from '../certificate/node-identity.ts'
-import type { Zone } from '../certificate/zone.ts'
+import type { NodeId, Role } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Zone } from '@leastwise/identity/certificate/zone.ts'
 import type { Availability, LiveCertificate, NodeRecord } from './node-record.ts'
 
 /** The fields that identify the certificate that a peer has presented. A {@link PeerIdentity} has these fields. */

@@ -2,11 +2,11 @@
 // while a certificate of it may be valid, and the last manager cannot be removed. `node-certificates.ts` has renewals.
 
 import { checkString, NUMBER, oneOf, optional, STRING } from '@leastwise/base'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { type CommandRules, readCommand } from '@leastwise/identity/helpers/read-command.ts'
+import { END_TIME, NODE_ID, ROLE, STRING_OR_NUMBER, TIME, ZONE } from '@leastwise/identity/helpers/rules.ts'
+import type { Decider } from '@leastwise/identity/ports.ts'
 import { valuesOf, withEntry, withoutEntry } from '../collections/sharded-map.ts'
-import { IdentityError } from '../errors.ts'
-import { type CommandRules, readCommand } from '../helpers/read-command.ts'
-import { END_TIME, NODE_ID, ROLE, STRING_OR_NUMBER, TIME, ZONE } from '../helpers/rules.ts'
-import type { Decider } from '../ports.ts'
 import { evictedNode, knownNode } from './known-node.ts'
 import type { MembershipCommand, MembershipEvent } from './membership-events.ts'
 import { isEvicted, listEvictions, listNodes, type Membership, nodeOf, noMembers } from './membership-state.ts'

@@ -6,8 +6,8 @@
 // that may still be valid, which an eviction must name. `roleEpoch` counts the node's changes of role.
 
 import { isStoredTrue } from '@leastwise/base'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import { perRow, valuesOf } from '../collections/sharded-map.ts'
-import { IdentityError } from '../errors.ts'
 import {
   acceptedCertificate,
   canRenewWith,

@@ -1,5 +1,5 @@
-import type { NodeId, Role } from '../certificate/node-identity.ts'
-import type { Zone } from '../certificate/zone.ts'
+import type { NodeId, Role } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Zone } from '@leastwise/identity/certificate/zone.ts'
 
 /**
  * The status of a node's certificate, with the names of Docker Swarm.

@@ -1,16 +1,16 @@
 import { checkNotPolluted, checkNumberType, optional, type Rules, readOptions } from '@leastwise/base'
-import type { Certificate } from '../certificate/certificate.ts'
-import { BASIC_CONSTRAINTS, CLIENT_AUTH, EXT_KEY_USAGE, KEY_USAGE } from '../certificate/extensions.ts'
-import { isSelfIssued } from '../certificate/issuer-rules.ts'
-import type { Validity } from '../certificate/validity.ts'
-import { BIT_STRING } from '../der/tags.ts'
-import { encodeElement, encodeOid, encodeSequence } from '../der/writer.ts'
-import { IdentityError } from '../errors.ts'
-import { inWords } from '../helpers/duration.ts'
-import { CLUSTER_ID, MILLISECONDS, NODE_ID } from '../helpers/rules.ts'
-import { type Authority, compiledOf } from '../issuing/authority.ts'
-import { type IssueOptions, readIssueOptions, withinIssuer } from '../issuing/issue.ts'
-import { periodAround } from '../issuing/lifetime.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { BASIC_CONSTRAINTS, CLIENT_AUTH, EXT_KEY_USAGE, KEY_USAGE } from '@leastwise/identity/certificate/extensions.ts'
+import { isSelfIssued } from '@leastwise/identity/certificate/issuer-rules.ts'
+import type { Validity } from '@leastwise/identity/certificate/validity.ts'
+import { BIT_STRING } from '@leastwise/identity/der/tags.ts'
+import { encodeElement, encodeOid, encodeSequence } from '@leastwise/identity/der/writer.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { inWords } from '@leastwise/identity/helpers/duration.ts'
+import { CLUSTER_ID, MILLISECONDS, NODE_ID } from '@leastwise/identity/helpers/rules.ts'
+import { type Authority, compiledOf } from '@leastwise/identity/issuing/authority.ts'
+import { type IssueOptions, readIssueOptions, withinIssuer } from '@leastwise/identity/issuing/issue.ts'
+import { periodAround } from '@leastwise/identity/issuing/lifetime.ts'
 import {
   drawSerial,
   encodeCritical,
@@ -18,8 +18,8 @@ import {
   encodeSubjectKeyId,
   KEY_ID_BYTES,
   signCertificate,
-} from '../issuing/new-certificate.ts'
-import { type Csr, toCsr, verifyCsr } from '../request/csr.ts'
+} from '@leastwise/identity/issuing/new-certificate.ts'
+import { type Csr, toCsr, verifyCsr } from '@leastwise/identity/request/csr.ts'
 import { encodeOperatorSubject, type OperatorSubject } from './operator-identity.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,8 +1,13 @@
 import { checkArgument } from '@leastwise/base'
-import { type DistinguishedName, encodeHolder, holderOf } from '../certificate/name.ts'
-import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from '../certificate/node-identity.ts'
-import { IdentityError } from '../errors.ts'
-import { CLUSTER_ID, NODE_ID } from '../helpers/rules.ts'
+import { type DistinguishedName, encodeHolder, holderOf } from '@leastwise/identity/certificate/name.ts'
+import {
+  type ClusterId,
+  type NodeId,
+  parseClusterId,
+  parseNodeId,
+} from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { CLUSTER_ID, NODE_ID } from '@leastwise/identity/helpers/rules.ts'
 
 /** The identity in the subject of an operator's certificate: `O=cluster, OU=leastwise-operator, CN=operator`. */
 export interface OperatorSubject {

@@ -2,8 +2,8 @@
 // backup knows only an old key of the node, and can follow the links from that key to the present one.
 
 import { concatBytes, equalBytes, isVerified, toBytes } from '@leastwise/base'
-import { signatureAlgorithmOf } from '../certificate/algorithms.ts'
-import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
+import { signatureAlgorithmOf } from '@leastwise/identity/certificate/algorithms.ts'
+import type { SignatureVerifier, Signer, VerificationKey } from '@leastwise/identity/ports.ts'
 
 // Specification: key links
 // - links: The links follow each other, the oldest first. A node keeps the last 16.

@@ -1,13 +1,13 @@
 import { limit, OBJECT, type Rules, readPureOptions, STRING } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
-import type { EvictionBook } from '../../eviction/eviction-book.ts'
-import { TIME } from '../../helpers/rules.ts'
-import type { MembershipCommand } from '../../membership/membership-events.ts'
-import type { Membership } from '../../membership/membership-state.ts'
-import type { LiveCertificate, NodeRecord } from '../../membership/node-record.ts'
-import { type Recoveries, type RecoveryCommand, recoveryClaimOf } from '../../recovery/recoveries.ts'
-import { lastCertificateOf, recoverableNode, withinGrace } from '../../recovery/returning-node.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { TIME } from '@leastwise/identity/helpers/rules.ts'
+import type { EvictionBook } from '../eviction/eviction-book.ts'
+import type { MembershipCommand } from '../membership/membership-events.ts'
+import type { Membership } from '../membership/membership-state.ts'
+import type { LiveCertificate, NodeRecord } from '../membership/node-record.ts'
 import { isRepeated, type ProvenRecovery } from './prove-recovery.ts'
+import { type Recoveries, type RecoveryCommand, recoveryClaimOf } from './recoveries.ts'
+import { lastCertificateOf, recoverableNode, withinGrace } from './returning-node.ts'
 
 /**
  * The commands that carry out the recovery of a node with an expired certificate. Commit all of them in one log entry.

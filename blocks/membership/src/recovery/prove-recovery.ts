@@ -2,18 +2,18 @@
 // signature instead. The proof starts at the key in the cluster's own record, and never at one that the request brings.
 
 import { copyArgument, DIGEST, having, limit, OBJECT, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
-import { type Certificate, withFields } from '../../certificate/certificate.ts'
-import type { ClusterId, NodeId } from '../../certificate/node-identity.ts'
-import type { EvictionBook } from '../../eviction/eviction-book.ts'
-import { CLUSTER_ID, TIME } from '../../helpers/rules.ts'
-import type { Membership } from '../../membership/membership-state.ts'
-import type { NodeRecord } from '../../membership/node-record.ts'
-import type { Digest, SignatureVerifier } from '../../ports.ts'
-import { isLinked } from '../../recovery/key-links.ts'
-import { lastCertificateOf, recoverableNode, superseded } from '../../recovery/returning-node.ts'
-import { parseCsr, verifyCsr } from '../../request/csr.ts'
+import { type Certificate, withFields } from '@leastwise/identity/certificate/certificate.ts'
+import type { ClusterId, NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { CLUSTER_ID, TIME } from '@leastwise/identity/helpers/rules.ts'
+import type { Digest, SignatureVerifier } from '@leastwise/identity/ports.ts'
+import { parseCsr, verifyCsr } from '@leastwise/identity/request/csr.ts'
+import type { EvictionBook } from '../eviction/eviction-book.ts'
+import type { Membership } from '../membership/membership-state.ts'
+import type { NodeRecord } from '../membership/node-record.ts'
+import { isLinked } from './key-links.ts'
 import type { RecoveryChallenges } from './recovery-challenge.ts'
 import { verifyRecovery } from './recovery-statement.ts'
+import { lastCertificateOf, recoverableNode, superseded } from './returning-node.ts'
 
 declare const proven: unique symbol
 

@@ -1,5 +1,9 @@
 import { STRING } from '@leastwise/base'
-import type { NodeId } from '../certificate/node-identity.ts'
+import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { type CommandRules, readCommand } from '@leastwise/identity/helpers/read-command.ts'
+import { ANY_NUMBER, TIME } from '@leastwise/identity/helpers/rules.ts'
+import type { Decider } from '@leastwise/identity/ports.ts'
 import {
   emptyShardedMap,
   lookUp,
@@ -8,11 +12,7 @@ import {
   withEntry,
   withoutEntry,
 } from '../collections/sharded-map.ts'
-import { IdentityError } from '../errors.ts'
-import { type CommandRules, readCommand } from '../helpers/read-command.ts'
-import { ANY_NUMBER, TIME } from '../helpers/rules.ts'
 import { EVICTION_MARGIN_MS } from '../membership/membership.ts'
-import type { Decider } from '../ports.ts'
 
 /**
  * The default grace period: one week. For this long after its certificate has expired, a worker can get a new one with

@@ -1,6 +1,6 @@
 import { checkComparableTime, DIGEST, RANDOM, readPureOptions } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
-import type { Digest, RandomSource } from '../../ports.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { Digest, RandomSource } from '@leastwise/identity/ports.ts'
 
 /** The length of a recovery challenge: a timestamp of 8 bytes, and an HMAC of 32 bytes. */
 export const RECOVERY_CHALLENGE_BYTES = 40

@@ -1,8 +1,8 @@
 // The rules for a node that returns with an expired certificate, which `openCa` and a manager share: the node must
 // still be a member, and only the key of its last recorded certificate speaks for it.
 
-import type { Certificate } from '../certificate/certificate.ts'
-import { IdentityError } from '../errors.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import { type EvictionBook, findEviction } from '../eviction/eviction-book.ts'
 import { isEvicted, type Membership, nodeOf } from '../membership/membership-state.ts'
 import type { NodeRecord } from '../membership/node-record.ts'

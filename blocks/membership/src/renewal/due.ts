@@ -1,9 +1,9 @@
 import { optional, type Rules, readPureOptions } from '@leastwise/base'
-import { describeNumber } from '../../helpers/describe-number.ts'
-import { ANY_NUMBER, CLOCK, MILLISECONDS, SIGNAL } from '../../helpers/rules.ts'
-import type { Clock } from '../../ports.ts'
-import { sleepOrWake } from '../../renewal/sleep-or-wake.ts'
+import { describeNumber } from '@leastwise/identity/helpers/describe-number.ts'
+import { ANY_NUMBER, CLOCK, MILLISECONDS, SIGNAL } from '@leastwise/identity/helpers/rules.ts'
+import type { Clock } from '@leastwise/identity/ports.ts'
 import type { Schedule } from './schedule.ts'
+import { sleepOrWake } from './sleep-or-wake.ts'
 
 /**
  * The longest single sleep of {@link dueRenewals}. So due renewals are noticed within a minute after a machine was

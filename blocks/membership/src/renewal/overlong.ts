@@ -9,13 +9,13 @@ import {
   SHARED_BY_PURE_CALLS,
   toNumber,
 } from '@leastwise/base'
-import type { NodeId } from '../../certificate/node-identity.ts'
-import { perRow } from '../../collections/sharded-map.ts'
-import { describeNumber } from '../../helpers/describe-number.ts'
-import { ANY_NUMBER } from '../../helpers/rules.ts'
-import { type Membership } from '../../membership/membership-state.ts'
-import type { NodeRecord } from '../../membership/node-record.ts'
-import { SKEW_TOLERANCE_MS } from '../../renewal/skew.ts'
+import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { describeNumber } from '@leastwise/identity/helpers/describe-number.ts'
+import { ANY_NUMBER } from '@leastwise/identity/helpers/rules.ts'
+import { perRow } from '../collections/sharded-map.ts'
+import { type Membership } from '../membership/membership-state.ts'
+import type { NodeRecord } from '../membership/node-record.ts'
+import { SKEW_TOLERANCE_MS } from './skew.ts'
 
 /**
  * The default number of nodes that are asked at the same time to renew, after the lifetime of certificates was

@@ -1,8 +1,8 @@
 import { optional, readOptions, readPureOptions } from '@leastwise/base'
-import { describeNumber } from '../../helpers/describe-number.ts'
-import { ANY_NUMBER, SIGNAL } from '../../helpers/rules.ts'
-import { createTrigger } from '../../renewal/trigger.ts'
+import { describeNumber } from '@leastwise/identity/helpers/describe-number.ts'
+import { ANY_NUMBER, SIGNAL } from '@leastwise/identity/helpers/rules.ts'
 import { createInstantHeap } from './instant-heap.ts'
+import { createTrigger } from './trigger.ts'
 
 /**
  * The maximum number of ids in a {@link Schedule}. Ids must be below this number. Each possible id up to the highest

@@ -2,8 +2,8 @@
 // valid certificates look expired or not yet valid, so the application should learn of it. The estimate never moves a
 // renewal.
 
-import type { Validity } from '../certificate/validity.ts'
-import { MAX_BACKDATE_MS } from '../issuing/lifetime.ts'
+import type { Validity } from '@leastwise/identity/certificate/validity.ts'
+import { MAX_BACKDATE_MS } from '@leastwise/identity/issuing/lifetime.ts'
 
 /**
  * Bounds on how far another clock is ahead of the local clock: at least `leastMs`, and at most `mostMs`. Negative

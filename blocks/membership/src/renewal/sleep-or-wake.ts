@@ -1,6 +1,6 @@
 // The pause of a background loop, such as that of the renewals. Urgent work can end it early.
 
-import type { Clock } from '../ports.ts'
+import type { Clock } from '@leastwise/identity/ports.ts'
 
 /** Options of {@link sleepOrWake}. */
 export interface SleepOptions {

@@ -1,5 +1,5 @@
 import { copyData, toNumber } from '@leastwise/base'
-import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
 import type { FoundedAuthority } from './founded.ts'
 import type { AuthorityRoot } from './rotation-state.ts'
 

@@ -2,11 +2,16 @@
 // peers, whichever root it trusts. A bridge is a former root with the certificate by which it has signed its successor.
 
 import { equalBytes } from '@leastwise/base'
-import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
-import { authorityProblem, isFitIntermediate, NODE_RULES, rootProblem } from '../certificate/issuer-rules.ts'
-import { isWithin } from '../certificate/validity.ts'
-import { IdentityError } from '../errors.ts'
-import { namesIssuer } from '../verifying/path.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import {
+  authorityProblem,
+  isFitIntermediate,
+  NODE_RULES,
+  rootProblem,
+} from '@leastwise/identity/certificate/issuer-rules.ts'
+import { isWithin } from '@leastwise/identity/certificate/validity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { namesIssuer } from '@leastwise/identity/verifying/path.ts'
 import type { FoundedAuthority } from './founded.ts'
 import { rootIdOf } from './root-id.ts'
 

@@ -11,7 +11,7 @@ import {
   readPureOptions,
   VERIFIER,
 } from '@leastwise/base'
-import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
 import {
   authorityProblem,
   isFitIntermediate,
@@ -19,15 +19,15 @@ import {
   NODE_RULES,
   rootProblem,
   SIGN_ROOT_AGAIN,
-} from '../certificate/issuer-rules.ts'
-import { isWithin } from '../certificate/validity.ts'
-import { IdentityError } from '../errors.ts'
-import { atTime, inWords } from '../helpers/duration.ts'
-import { LIST, SIGNER, TIME } from '../helpers/rules.ts'
-import { isKeyOf, keyMismatch } from '../issuing/signer-check.ts'
-import type { SignatureVerifier, Signer } from '../ports.ts'
-import { namesIssuer } from '../verifying/path.ts'
-import { parseTrustBundle, verifyTrustBundleRoots } from '../verifying/trust-bundle.ts'
+} from '@leastwise/identity/certificate/issuer-rules.ts'
+import { isWithin } from '@leastwise/identity/certificate/validity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { atTime, inWords } from '@leastwise/identity/helpers/duration.ts'
+import { LIST, SIGNER, TIME } from '@leastwise/identity/helpers/rules.ts'
+import { isKeyOf, keyMismatch } from '@leastwise/identity/issuing/signer-check.ts'
+import type { SignatureVerifier, Signer } from '@leastwise/identity/ports.ts'
+import { namesIssuer } from '@leastwise/identity/verifying/path.ts'
+import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { checkRootKey } from './check-root-key.ts'
 import type { AuthorityRoot } from './rotation-state.ts'
 

@@ -1,6 +1,6 @@
-import type { Certificate } from '../certificate/certificate.ts'
-import { IdentityError } from '../errors.ts'
-import { isSubjectPermitted, type LeafSubject } from '../issuing/leaf-template.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { isSubjectPermitted, type LeafSubject } from '@leastwise/identity/issuing/leaf-template.ts'
 
 /**
  * Refuses the issuer of a rotation if a role has members, and its name constraints permit none of them. One member

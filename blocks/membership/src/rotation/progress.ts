@@ -1,4 +1,4 @@
-import { parseCertificate } from '../certificate/certificate.ts'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
 import { lookUp } from '../collections/sharded-map.ts'
 import { rootIdOf } from './root-id.ts'
 import type { AuthorityRoot, NodeProgress, Rotation } from './rotation-state.ts'

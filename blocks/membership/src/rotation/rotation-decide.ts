@@ -1,6 +1,6 @@
 import { checkNumberType, checkString, copyArgument, copyData } from '@leastwise/base'
-import { parseCertificate } from '../certificate/certificate.ts'
-import { IdentityError, type IdentityErrorCode } from '../errors.ts'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError, type IdentityErrorCode } from '@leastwise/identity/errors.ts'
 import { checkRootKey } from './check-root-key.ts'
 import { checkTarget } from './check-target.ts'
 import type { FoundedAuthority } from './founded.ts'

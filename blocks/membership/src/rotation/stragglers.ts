@@ -1,10 +1,10 @@
 import { toNumber } from '@leastwise/base'
-import type { FoundedAuthority } from '../../rotation/founded.ts'
-import type { RotationMember } from '../../rotation/members-behind.ts'
-import { type MembersBehind, membersOf, type RotationMembers } from '../../rotation/members-behind.ts'
-import type { RotationPolicy } from '../../rotation/policy.ts'
-import { aimOf, asksNodes, isUnderWay } from '../../rotation/progress.ts'
-import type { NodeProgress, Rotation } from '../../rotation/rotation-state.ts'
+import type { FoundedAuthority } from './founded.ts'
+import type { RotationMember } from './members-behind.ts'
+import { type MembersBehind, membersOf, type RotationMembers } from './members-behind.ts'
+import type { RotationPolicy } from './policy.ts'
+import { aimOf, asksNodes, isUnderWay } from './progress.ts'
+import type { NodeProgress, Rotation } from './rotation-state.ts'
 
 /**
  * Why a member has no certificate from the target root of a rotation yet.

@@ -1,10 +1,10 @@
 import { equalBytes, isVerified } from '@leastwise/base'
-import { type Certificate, couldSign, parseCertificate } from '../../certificate/certificate.ts'
-import { IdentityError } from '../../errors.ts'
-import type { SyncSignatureVerifier } from '../../ports.ts'
-import type { FoundedAuthority } from '../../rotation/founded.ts'
-import type { RotationEvent } from '../../rotation/rotation-messages.ts'
-import type { RotationTarget } from '../../rotation/rotation-state.ts'
+import { type Certificate, couldSign, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { SyncSignatureVerifier } from '@leastwise/identity/ports.ts'
+import type { FoundedAuthority } from './founded.ts'
+import type { RotationEvent } from './rotation-messages.ts'
+import type { RotationTarget } from './rotation-state.ts'
 
 /** Runs a signature check. Unreadable data, which no correct writer produces, counts as not signed. */
 function whenReadable(given: SyncSignatureVerifier, prove: (verifier: SyncSignatureVerifier) => boolean): boolean {

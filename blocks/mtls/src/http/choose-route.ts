@@ -3,10 +3,10 @@
 //
 // Each route has its own signal. A route wins by aborting the signal of the other one. The caller's abort ends both.
 
-import { createDeadline } from '../../async/deadline.ts'
-import { awaitUnlessAborted, joinSignals } from '../../async/signals.ts'
-import { asError, errorCodeOf } from '../../errors/coded-errors.ts'
-import { systemClock } from '../clock.ts'
+import { createDeadline } from '@leastwise/base/async/deadline.ts'
+import { awaitUnlessAborted, joinSignals } from '@leastwise/base/async/signals.ts'
+import { asError, errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { ProxyRefusal } from './proxy-tunnel.ts'
 
 // Limit: wait for a direct connection, before the proxy is tried too. Beyond it: the faster route is used.

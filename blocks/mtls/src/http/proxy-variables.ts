@@ -1,7 +1,7 @@
 // Finds the forward proxy for a URL in the environment variables.
 
 import { isIP } from 'node:net'
-import { USER_AGENT_HEADER } from '../../user-agent.ts'
+import { USER_AGENT_HEADER } from '@leastwise/base/user-agent.ts'
 
 /** The address of a forward proxy. */
 export interface ProxyAddress {

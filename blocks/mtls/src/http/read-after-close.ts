@@ -1,5 +1,5 @@
 import type { ClientHttp2Stream } from 'node:http2'
-import { createNotifier } from '../../async/notifier.ts'
+import { createNotifier } from '@leastwise/base/async/notifier.ts'
 
 /**
  * Makes `for await` read the whole response, even if the HTTP/2 stream has closed before the first read.

@@ -9,13 +9,18 @@ import {
   readPureOptions,
   type SerialQueue,
 } from '@leastwise/base'
-import { systemDigest, systemRandom, warnOfSecondWriter } from '@leastwise/base/node'
-import type { ClusterId } from '../../certificate/node-identity.ts'
-import { IdentityError } from '../../errors.ts'
-import type { EvictionView } from '../../eviction/eviction-view.ts'
-import { decodeEvictionView, encodeEvictionView, MAX_EVICTION_VIEW_BYTES } from '../../eviction/view-codec.ts'
-import { CLUSTER_ID } from '../../helpers/rules.ts'
-import type { RandomSource } from '../../ports.ts'
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { CLUSTER_ID } from '@leastwise/identity/helpers/rules.ts'
+import type { RandomSource } from '@leastwise/identity/ports.ts'
+import type { EvictionView } from '@leastwise/membership/eviction/eviction-view.ts'
+import {
+  decodeEvictionView,
+  encodeEvictionView,
+  MAX_EVICTION_VIEW_BYTES,
+} from '@leastwise/membership/eviction/view-codec.ts'
+import { warnOfSecondWriter } from '@leastwise/storage/directory/second-writer.ts'
 import { type Files, systemFiles } from './files.ts'
 import { heldPlace } from './held-place.ts'
 import { OtherWriterError, removeLeftovers, replaceFile } from './replace-file.ts'

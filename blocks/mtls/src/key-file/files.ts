@@ -3,7 +3,8 @@
 import { closeSync, constants, openSync, type Stats } from 'node:fs'
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
 import { errorCodeOf } from '@leastwise/base'
-import { hasProcFile, type OpenFile, systemFileSteps } from '@leastwise/base/node'
+import { hasProcFile } from '@leastwise/base/node/platform.ts'
+import { type OpenFile, systemFileSteps } from '@leastwise/base/node/replace-atomically.ts'
 
 export type { OpenFile }
 

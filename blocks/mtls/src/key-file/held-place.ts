@@ -2,7 +2,7 @@
 
 import { basename, dirname, join } from 'node:path'
 import { createGate, type Gate } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import type { Files, HeldDirectory } from './files.ts'
 
 /** The place of a file in a directory that is held open. */

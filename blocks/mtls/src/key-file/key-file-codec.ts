@@ -7,8 +7,8 @@
 import { Buffer } from 'node:buffer'
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { CONVERTED_OR_DAMAGED, checkBytes, checkString } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
-import type { RandomSource } from '../../ports.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { RandomSource } from '@leastwise/identity/ports.ts'
 import { type KeyFileContent, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
 
 // The next table has the rules that hold for the whole file.

@@ -19,16 +19,17 @@ import {
   type SerialQueue,
   unwrapOwnKey,
 } from '@leastwise/base'
-import { systemRandom, warnOfSecondWriter } from '@leastwise/base/node'
-import { IdentityError } from '../../errors.ts'
-import type { KeyWrapper, RandomSource } from '../../ports.ts'
-import { parseCertificateChain } from '../../verifying/chain.ts'
-import { type FileFacts, type Files, isSystemError, systemFiles } from '../disk/files.ts'
-import { heldPlace } from '../disk/held-place.ts'
-import { OtherWriterError, removeLeftovers, replaceFile } from '../disk/replace-file.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { openSigner } from '@leastwise/identity/node/signer.ts'
+import type { KeyWrapper, RandomSource } from '@leastwise/identity/ports.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { warnOfSecondWriter } from '@leastwise/storage/directory/second-writer.ts'
+import { type FileFacts, type Files, isSystemError, systemFiles } from './files.ts'
+import { heldPlace } from './held-place.ts'
 import { decodeKeyFile, FILE_KEY_BYTES, openSealedKeyFile, type SealedKeyFile, sealKeyFile } from './key-file-codec.ts'
 import { CLEAR_WRAPPER_ID, type KeyFileContent, type KeyFileFacts, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
-import { openSigner } from './signer.ts'
+import { OtherWriterError, removeLeftovers, replaceFile } from './replace-file.ts'
 
 /**
  * A key wrapper that does not encrypt. Use it for a node whose key file is protected only by the security of its disk.

@@ -2,10 +2,10 @@
 // never leaves the node without the key of a granted certificate.
 
 import { copyData, equalBytes, errorCodeOf } from '@leastwise/base'
-import { createCsr } from '../../request/csr.ts'
-import { parseCertificateChain } from '../../verifying/chain.ts'
+import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
+import { createCsr } from '@leastwise/identity/request/csr.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import { lend } from './lend.ts'
-import { createNodeKey, exportPrivateKey } from './signer.ts'
 
 /** A key that has no certificate yet, and its certificate request. */
 export interface PendingKey {

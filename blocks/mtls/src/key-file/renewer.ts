@@ -4,10 +4,10 @@
 // type of the caller's credentials.
 
 import { asError, FUNCTION, optional, type Rules, raceJobs, readMonotonic, readOptions } from '@leastwise/base'
-import type { Validity } from '../../certificate/validity.ts'
-import { CLOCK } from '../../helpers/rules.ts'
-import { MAX_SLEEP_MS, type RenewalOptions, renewals } from '../../renewal/renewal.ts'
-import { createTrigger } from '../../renewal/trigger.ts'
+import type { Validity } from '@leastwise/identity/certificate/validity.ts'
+import { CLOCK } from '@leastwise/identity/helpers/rules.ts'
+import { MAX_SLEEP_MS, type RenewalOptions, renewals } from '@leastwise/membership/renewal/renewal.ts'
+import { createTrigger } from '@leastwise/membership/renewal/trigger.ts'
 
 /** Options of {@link createRenewer}. */
 export interface RenewerOptions<Held extends Validity>

@@ -2,8 +2,9 @@
 
 import { Buffer } from 'node:buffer'
 import { basename, dirname, join } from 'node:path'
-import { repeatWhileDisturbed, replaceAtomically, type SharedFileOutcome } from '@leastwise/base/node'
-import type { RandomSource } from '../../ports.ts'
+import { replaceAtomically } from '@leastwise/base/node/replace-atomically.ts'
+import { repeatWhileDisturbed, type SharedFileOutcome } from '@leastwise/base/node/replace-shared-file.ts'
+import type { RandomSource } from '@leastwise/identity/ports.ts'
 import { type Files, isSystemError } from './files.ts'
 
 const SUFFIX_BYTES = 8

@@ -5,7 +5,7 @@
 import { Duplex } from 'node:stream'
 import { isUint8Array } from 'node:util/types'
 import { errorCodeOf } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 
 /** Opens a byte stream to a manager. The signal aborts when the node no longer waits for the stream. */
 export type ConnectStream = (options: { readonly signal: AbortSignal }) => Duplex | Promise<Duplex>

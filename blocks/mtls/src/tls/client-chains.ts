@@ -3,7 +3,7 @@
 // this file reads them earlier, and `shown-by.ts` keeps them.
 
 import type { Server, TLSSocket } from 'node:tls'
-import type { Certificate } from '../../certificate/certificate.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
 import { readClientChain } from './shown-by.ts'
 
 /** Keeps the chains that clients send, for the path validation. Each call is idempotent. */

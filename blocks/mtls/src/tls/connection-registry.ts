@@ -2,8 +2,8 @@
 // are no longer authorized are closed. An error in the check counts as a refusal.
 
 import { FUNCTION, having, optional, type Rules, readOptions, runAll, runAuthorizer } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
-import type { PeerIdentity } from '../../verifying/verify.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
 import { cutConnection } from './cut-connection.ts'
 import { keepPeer } from './keep-peer.ts'
 

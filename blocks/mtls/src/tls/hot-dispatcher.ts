@@ -6,7 +6,7 @@
 import { EventEmitter } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import { checkNotPolluted, copySettings, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
-import { keepAlive } from '@leastwise/base/node'
+import { keepAlive } from '@leastwise/base/node/platform.ts'
 import { undiciConnections } from './cut-connection.ts'
 import type { Dialer, HotTls } from './hot-tls-types.ts'
 import { DIAL_SETTINGS, type DialSettings, dialSettingsOf } from './stock-settings.ts'

@@ -9,11 +9,12 @@ import {
   type OutgoingHttpHeaders,
 } from 'node:http2'
 import { checkNotPolluted, copySettings, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
-import { readableAfterClose, resetsApart } from '@leastwise/base/node'
-import { onDrainNotice } from '../../tls/drain-session.ts'
-import type { HotTls } from '../../tls/hot-tls-types.ts'
-import type { ManagerServerName } from '../../tls/tls-options.ts'
-import { SERVER_NAME } from '../../tls/tls-rules.ts'
+import { readableAfterClose } from '../http/read-after-close.ts'
+import { resetsApart } from '../http/resets-apart.ts'
+import { onDrainNotice } from './drain-session.ts'
+import type { HotTls } from './hot-tls-types.ts'
+import type { ManagerServerName } from './tls-options.ts'
+import { SERVER_NAME } from './tls-rules.ts'
 
 /** Options of {@link hotHttp2}. */
 export interface HotHttp2Options {

@@ -7,7 +7,7 @@
 import type { Duplex } from 'node:stream'
 import { connect, Server, type TLSSocket } from 'node:tls'
 import { BOOLEAN, FUNCTION, limit, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { attendServer } from './attend-server.ts'
 import { cutConnection } from './cut-connection.ts'
 import { endWithCertificate } from './end-with-certificate.ts'

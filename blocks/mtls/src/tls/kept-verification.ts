@@ -3,9 +3,9 @@
 
 import type { TLSSocket } from 'node:tls'
 import { equalBytes, isYes } from '@leastwise/base'
-import { type Certificate, ownCertificate } from '../../certificate/certificate.ts'
-import type { TrustPath } from '../../verifying/path.ts'
-import type { PeerIdentity, VerifyPeerOptions } from '../../verifying/verify.ts'
+import { type Certificate, ownCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { TrustPath } from '@leastwise/identity/verifying/path.ts'
+import type { PeerIdentity, VerifyPeerOptions } from '@leastwise/identity/verifying/verify.ts'
 
 /** What one call of `peerOf` verifies against. */
 export interface CallTrust extends Pick<VerifyPeerOptions, 'clusterId' | 'now' | 'roots'> {

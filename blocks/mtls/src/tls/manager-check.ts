@@ -4,17 +4,27 @@
 import { X509Certificate } from 'node:crypto'
 import { checkServerIdentity, type DetailedPeerCertificate, type PeerCertificate } from 'node:tls'
 import { FUNCTION, limit, type Rules, readField, readOptions, SHARED_BY_PURE_CALLS } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
-import { type Certificate, parseCertificate } from '../../certificate/certificate.ts'
-import { ORGANIZATION } from '../../certificate/name.ts'
-import { type ClusterId, parseClusterId, parseNodeSubject, type Role } from '../../certificate/node-identity.ts'
-import { heldView, listedIssuers, notEvicted } from '../../eviction/eviction-view.ts'
-import type { HeldEvictions } from '../../eviction/held-evictions.ts'
-import { CLUSTER_ID } from '../../helpers/rules.ts'
-import type { LeafAuthorizer } from '../../verifying/authorizer.ts'
-import { checkPeerLimits, hasPeerLimits, PEER_LIMIT_RULES, type PeerLimits } from '../../verifying/peer-limits.ts'
-import { verifyPeerSync } from '../../verifying/verify.ts'
-import { systemVerifier } from '../keys/signer.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { ORGANIZATION } from '@leastwise/identity/certificate/name.ts'
+import {
+  type ClusterId,
+  parseClusterId,
+  parseNodeSubject,
+  type Role,
+} from '@leastwise/identity/certificate/node-identity.ts'
+import { CLUSTER_ID } from '@leastwise/identity/helpers/rules.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import type { LeafAuthorizer } from '@leastwise/identity/verifying/authorizer.ts'
+import {
+  checkPeerLimits,
+  hasPeerLimits,
+  PEER_LIMIT_RULES,
+  type PeerLimits,
+} from '@leastwise/identity/verifying/peer-limits.ts'
+import { verifyPeerSync } from '@leastwise/identity/verifying/verify.ts'
+import { heldView, listedIssuers, notEvicted } from '@leastwise/membership/eviction/eviction-view.ts'
+import type { HeldEvictions } from '@leastwise/membership/eviction/held-evictions.ts'
 import { presentedChain } from './peer-of.ts'
 import { refusalBy } from './refusal.ts'
 import { EVICTIONS } from './tls-rules.ts'

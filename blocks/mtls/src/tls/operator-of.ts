@@ -2,12 +2,12 @@
 
 import type { TLSSocket, TlsOptions } from 'node:tls'
 import { NOW, type Rules, readNow, readPureOptions, STRING } from '@leastwise/base'
-import { systemDigest } from '@leastwise/base/node'
-import { type OperatorIdentity, verifyOperator } from '../../../extras/operators/verify-operator.ts'
-import { ROOTS } from '../../../helpers/rules.ts'
-import { systemVerifier } from '../../keys/signer.ts'
-import { admitUntilEnd, certificateOf, type PeerTrust, presentedChain } from '../../tls/peer-of.ts'
-import { serverContextOptions, type TlsIdentity } from '../../tls/tls-options.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { ROOTS } from '@leastwise/identity/helpers/rules.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { type OperatorIdentity, verifyOperator } from '@leastwise/membership/operator/verify-operator.ts'
+import { admitUntilEnd, certificateOf, type PeerTrust, presentedChain } from './peer-of.ts'
+import { serverContextOptions, type TlsIdentity } from './tls-options.ts'
 
 /** Options of {@link operatorOf}: the trusted roots, the cluster id and the current time. */
 export type OperatorTrust = Pick<PeerTrust, 'roots' | 'clusterId' | 'now'>

@@ -20,18 +20,28 @@ import {
   STRING,
   VERIFIER,
 } from '@leastwise/base'
-import { systemDigest } from '@leastwise/base/node'
-import { allWithFields, type Certificate, parseCertificate, withFields } from '../../certificate/certificate.ts'
-import { isSelfIssued } from '../../certificate/issuer-rules.ts'
-import { IdentityError } from '../../errors.ts'
-import { ROOTS, TRUST_DOMAIN } from '../../helpers/rules.ts'
-import type { SyncSignatureVerifier } from '../../ports.ts'
-import { MAX_CHAIN_CERTIFICATES } from '../../verifying/chain.ts'
-import { namesIssuer } from '../../verifying/path.ts'
-import { checkPeerLimits, hasPeerLimits, PEER_LIMIT_RULES, type PeerLimits } from '../../verifying/peer-limits.ts'
-import { MAX_TRUST_BUNDLE_ROOTS } from '../../verifying/trust-bundle.ts'
-import { type PeerIdentity, type VerifyPeerOptions, verifyPeerAndPath } from '../../verifying/verify.ts'
-import { systemVerifier } from '../keys/signer.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import {
+  allWithFields,
+  type Certificate,
+  parseCertificate,
+  withFields,
+} from '@leastwise/identity/certificate/certificate.ts'
+import { isSelfIssued } from '@leastwise/identity/certificate/issuer-rules.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { ROOTS, TRUST_DOMAIN } from '@leastwise/identity/helpers/rules.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import type { SyncSignatureVerifier } from '@leastwise/identity/ports.ts'
+import { MAX_CHAIN_CERTIFICATES } from '@leastwise/identity/verifying/chain.ts'
+import { namesIssuer } from '@leastwise/identity/verifying/path.ts'
+import {
+  checkPeerLimits,
+  hasPeerLimits,
+  PEER_LIMIT_RULES,
+  type PeerLimits,
+} from '@leastwise/identity/verifying/peer-limits.ts'
+import { MAX_TRUST_BUNDLE_ROOTS } from '@leastwise/identity/verifying/trust-bundle.ts'
+import { type PeerIdentity, type VerifyPeerOptions, verifyPeerAndPath } from '@leastwise/identity/verifying/verify.ts'
 import { clockAt, endWithCertificate } from './end-with-certificate.ts'
 import { findKeptPeer, keepVerification } from './kept-verification.ts'
 import { shownBy } from './shown-by.ts'

@@ -2,7 +2,7 @@
 // refusal.
 
 import { checkAuthorizerResult, isError } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 
 /**
  * Runs an application's check of a peer, and returns its refusal, or `undefined` if the peer passes. A thrown

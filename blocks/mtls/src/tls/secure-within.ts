@@ -1,7 +1,7 @@
 // The time limit for the TLS handshake of a client.
 
 import type { TLSSocket } from 'node:tls'
-import { LONGEST_TIMER_MS } from '@leastwise/base/node'
+import { LONGEST_TIMER_MS } from '@leastwise/base/node/clock.ts'
 
 /**
  * Destroys the socket with `ETIMEDOUT` if its TLS handshake is not complete within `limitMs`. Node has no such timeout

@@ -4,7 +4,7 @@
 import type { Agent, RequestOptions } from 'node:https'
 import { checkServerIdentity as checkHostName, type PeerCertificate } from 'node:tls'
 import { asError, isError, isPromise } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import { expectedName } from './manager-check.ts'
 import { changeRequestOptions } from './private-fields.ts'
 

@@ -1,7 +1,7 @@
 // Reads the certificates that a TLS peer has presented. Nothing here verifies them.
 
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
-import type { Certificate } from '../../certificate/certificate.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
 
 type Shown = Partial<DetailedPeerCertificate> | null | undefined
 

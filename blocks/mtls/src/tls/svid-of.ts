@@ -14,16 +14,16 @@ import {
   readPureOptions,
   VERIFIER,
 } from '@leastwise/base'
-import { systemDigest } from '@leastwise/base/node'
-import type { Certificate } from '../../../certificate/certificate.ts'
-import { parseNodeSubject } from '../../../certificate/node-identity.ts'
-import { heldView, listedIssuers, notEvicted } from '../../../eviction/eviction-view.ts'
-import type { HeldEvictions } from '../../../eviction/held-evictions.ts'
-import type { TrustDomainRoots } from '../../../extras/spiffe/federation.ts'
-import { type SvidIdentity, verifySvidSync } from '../../../extras/spiffe/verify-svid.ts'
-import { systemVerifier } from '../../keys/signer.ts'
-import { admitUntilEnd, certificateOf, type PeerTrust, presentedChain } from '../../tls/peer-of.ts'
-import { EVICTIONS } from '../../tls/tls-rules.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import type { TrustDomainRoots } from '@leastwise/identity/federation/federation.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { heldView, listedIssuers, notEvicted } from '@leastwise/membership/eviction/eviction-view.ts'
+import type { HeldEvictions } from '@leastwise/membership/eviction/held-evictions.ts'
+import { admitUntilEnd, certificateOf, type PeerTrust, presentedChain } from './peer-of.ts'
+import { EVICTIONS } from './tls-rules.ts'
+import { type SvidIdentity, verifySvidSync } from './verify-svid.ts'
 
 /** Options of {@link svidOf}: the roots of each trust domain, and the time for verifying a connection's peer. */
 export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest' | 'isRevokedIssuer' | 'knownIssuers'> {

@@ -3,7 +3,7 @@
 // `hot` opens the TLS connections with that certificate.
 
 import { checkClientSettings, copySettings, readField, readOptions } from '@leastwise/base'
-import { emitWarning } from '@leastwise/base/node'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { type ClosableDispatcher, type Connector, createDispatcher } from './hot-dispatcher.ts'
 import type { Dialer } from './hot-tls-types.ts'
 import { DIAL_SETTINGS, type DialSettings } from './stock-settings.ts'

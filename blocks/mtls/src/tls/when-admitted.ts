@@ -1,7 +1,7 @@
 // Waits for the outcome of a client's TLS handshake. The checks of the server run inside that handshake.
 
 import type { TLSSocket } from 'node:tls'
-import { IdentityError } from '../../errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 
 /**
  * Calls `callback` once: with `null` when the TLS handshake and the peer checks have succeeded, or with the error if

@@ -6,14 +6,14 @@
 //
 // The CA itself never trusts the former root again. An exposed rotation leaves no bridge.
 
-import { parseCertificate } from '../../../certificate/certificate.ts'
-import type { Role } from '../../../certificate/node-identity.ts'
-import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/list-codec.ts'
-import type { NodeRecord } from '../../../membership/node-record.ts'
-import { MAX_RECOVERY_GRACE_MS } from '../../../recovery/recoveries.ts'
-import type { RootBridge } from '../../../rotation/rotation-state.ts'
-import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '../../../verifying/chain.ts'
-import { namesIssuer } from '../../../verifying/path.ts'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { namesIssuer } from '@leastwise/identity/verifying/path.ts'
+import { EVICTION_LIST_LIFETIME_MS } from '@leastwise/membership/eviction/list-codec.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import { MAX_RECOVERY_GRACE_MS } from '@leastwise/membership/recovery/recoveries.ts'
+import type { RootBridge } from '@leastwise/membership/rotation/rotation-state.ts'
 import { authorityOf, type CaState, type CaTimes } from './ca-events.ts'
 
 /** The longest grace period, because a restart may raise `graceMs`, and a day for the last worker to get a list. */

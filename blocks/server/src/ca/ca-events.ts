@@ -4,24 +4,28 @@
 //
 // The book holds the evictions that the signed lists still name. An event keeps its stored field names for ever.
 
-import { parseCertificate } from '../../../certificate/certificate.ts'
-import type { ClusterId, NodeId, Role } from '../../../certificate/node-identity.ts'
-import { valuesOf } from '../../../collections/sharded-map.ts'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { ClusterId, NodeId, Role } from '@leastwise/identity/certificate/node-identity.ts'
+import { valuesOf } from '@leastwise/membership/collections/sharded-map.ts'
 import {
   type EvictionBook,
   type EvictionEvent,
   evictionBook,
   evictionBookEvents,
   withoutEvictions,
-} from '../../../eviction/eviction-book.ts'
-import { evictionsFrom } from '../../../eviction/evictions-from.ts'
-import { EVICTION_MARGIN_MS, membership } from '../../../membership/membership.ts'
-import type { MembershipEvent } from '../../../membership/membership-events.ts'
-import { listNodes, type Membership, nodeOf } from '../../../membership/membership-state.ts'
-import type { NodeRecord } from '../../../membership/node-record.ts'
-import { type AuthorityState, authorityEvents, clusterAuthority } from '../../../rotation/authority-state.ts'
-import type { FoundedAuthority } from '../../../rotation/founded.ts'
-import type { RotationEvent } from '../../../rotation/rotation-messages.ts'
+} from '@leastwise/membership/eviction/eviction-book.ts'
+import { evictionsFrom } from '@leastwise/membership/eviction/evictions-from.ts'
+import { EVICTION_MARGIN_MS, membership } from '@leastwise/membership/membership/membership.ts'
+import type { MembershipEvent } from '@leastwise/membership/membership/membership-events.ts'
+import { listNodes, type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import {
+  type AuthorityState,
+  authorityEvents,
+  clusterAuthority,
+} from '@leastwise/membership/rotation/authority-state.ts'
+import type { FoundedAuthority } from '@leastwise/membership/rotation/founded.ts'
+import type { RotationEvent } from '@leastwise/membership/rotation/rotation-messages.ts'
 import { type CaSettings, settingsIn } from './ca-settings.ts'
 import { isNeedless } from './older-data.ts'
 import { addBeyondLimit, lastRequestOf, withEvictedId, withFirstRoot, withRequest } from './stand-ins.ts'

@@ -4,12 +4,14 @@
 // Neither link is enumerable. A copy such as `{ ...ca, node }` would else keep them, and they would bypass the
 // application's stricter `node`.
 
-import { type Block, LINK_VERSION, LIST_WATCH, type ListWatch } from '@leastwise/base/node'
-import { valuesOf } from '../../../collections/sharded-map.ts'
-import { viewOf } from '../../../eviction/eviction-view.ts'
-import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/list-codec.ts'
-import { isEvicted, type Membership, nodeOf } from '../../../membership/membership-state.ts'
-import type { GateEvictions } from '../../tls/peer-gate.ts'
+import { valuesOf } from '@leastwise/membership/collections/sharded-map.ts'
+import { viewOf } from '@leastwise/membership/eviction/eviction-view.ts'
+import { EVICTION_LIST_LIFETIME_MS } from '@leastwise/membership/eviction/list-codec.ts'
+import { isEvicted, type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { GateEvictions } from '@leastwise/mtls/tls/peer-gate.ts'
+import { LINK_VERSION } from '@leastwise/storage/block/block-links.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
+import { LIST_WATCH, type ListWatch } from '../protocol/list-watch.ts'
 import { authorityOf } from './ca-events.ts'
 import type { HostSigning } from './ca-hosts.ts'
 import type { CaLog } from './ca-log.ts'

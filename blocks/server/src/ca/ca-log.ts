@@ -7,9 +7,12 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Clock, createNotifier, errorCodeOf } from '@leastwise/base'
-import { type Block, type BlockState, isStoreFull, openBlockState } from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
-import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/list-codec.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { EVICTION_LIST_LIFETIME_MS } from '@leastwise/membership/eviction/list-codec.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
+import { openBlockState } from '@leastwise/storage/state/block-state.ts'
+import type { BlockState } from '@leastwise/storage/state/state-types.ts'
+import { isStoreFull } from '@leastwise/storage/stores/failure-reason.ts'
 import {
   type CaEvent,
   type CaState,

@@ -5,15 +5,20 @@
 // The signatures are key links: with each, a former key of the node has named its next key.
 
 import { checkArgument, equalBytes, FUNCTION } from '@leastwise/base'
-import type { Certificate } from '../../../certificate/certificate.ts'
-import { IdentityError } from '../../../errors.ts'
-import type { NodeRecord } from '../../../membership/node-record.ts'
-import { hasOlderKeyLink, isLinked } from '../../../recovery/key-links.ts'
-import { lastCertificateOf, recoverableNode, superseded, withinGrace } from '../../../recovery/returning-node.ts'
-import { type Csr, verifyCsr } from '../../../request/csr.ts'
-import { systemVerifier } from '../../keys/signer.ts'
-import { certifiedZone } from '../certified-zone.ts'
-import { type ReturnClaim, returnClaimOf } from '../return-request.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { type Csr, verifyCsr } from '@leastwise/identity/request/csr.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import { hasOlderKeyLink, isLinked } from '@leastwise/membership/recovery/key-links.ts'
+import {
+  lastCertificateOf,
+  recoverableNode,
+  superseded,
+  withinGrace,
+} from '@leastwise/membership/recovery/returning-node.ts'
+import { certifiedZone } from '../protocol/certified-zone.ts'
+import { type ReturnClaim, returnClaimOf } from '../protocol/return-request.ts'
 import { authorityOf, type CaState, type CaTimes } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import type { RestoreWarning } from './ca-restore-warning.ts'

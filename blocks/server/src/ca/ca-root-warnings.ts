@@ -1,8 +1,8 @@
 // Warns the operator of a root that will expire soon, or that no rotation could replace.
 
-import { type Certificate, parseCertificate } from '../../../certificate/certificate.ts'
-import { atTime } from '../../../helpers/duration.ts'
-import { mayVouchForRoots } from '../../../rotation/check-target.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { atTime } from '@leastwise/identity/helpers/duration.ts'
+import { mayVouchForRoots } from '@leastwise/membership/rotation/check-target.ts'
 import type { Issuer, Issuers } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 

@@ -2,8 +2,8 @@
 // value that it is given, and a process that omits the option takes the stored value when it opens the CA.
 
 import { readField } from '@leastwise/base'
-import { DEFAULT_LIFETIME_MS } from '../../../issuing/lifetime.ts'
-import { DEFAULT_RECOVERY_GRACE_MS } from '../../../recovery/recoveries.ts'
+import { DEFAULT_LIFETIME_MS } from '@leastwise/identity/issuing/lifetime.ts'
+import { DEFAULT_RECOVERY_GRACE_MS } from '@leastwise/membership/recovery/recoveries.ts'
 
 export interface CaSettings {
   readonly lifetimeMs: number

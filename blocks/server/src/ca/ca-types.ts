@@ -1,9 +1,9 @@
 // The public types of `openCa`: its options and its result.
 
-import type { BlockMethods, BlockOptions } from '@leastwise/base/node'
-import type { Role } from '../../../certificate/node-identity.ts'
-import type { Csr } from '../../../request/csr.ts'
-import type { X509Input } from '../given-files.ts'
+import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Csr } from '@leastwise/identity/request/csr.ts'
+import type { BlockMethods, BlockOptions } from '@leastwise/storage/block/open-block.ts'
+import type { X509Input } from '../protocol/given-files.ts'
 import type { CaRootOptions } from './ca-root.ts'
 
 /** Options of {@link openCa}. */

@@ -5,8 +5,8 @@
 // The server cannot see which roots a worker has. So its answers take turns: the ordinary list, and then a catch-up list
 // for each bridge, the oldest first. A worker that lacks no root ignores the roots of a catch-up list.
 
-import { signList } from '../../../eviction/signed-list.ts'
-import { nodeOf } from '../../../membership/membership-state.ts'
+import { signList } from '@leastwise/membership/eviction/signed-list.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { bridgesFor } from './bridges.ts'
 import { authorityOf } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'

@@ -9,8 +9,8 @@ import {
   readOptions,
   WHOLE_NUMBER,
 } from '@leastwise/base'
-import { IdentityError } from '../../../errors.ts'
-import { NODE_ID, ROLE, ZONE } from '../../../helpers/rules.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { NODE_ID, ROLE, ZONE } from '@leastwise/identity/helpers/rules.ts'
 import type { ShownToCa } from './ca-restore-warning.ts'
 import type { CaGrant } from './ca-types.ts'
 

@@ -5,8 +5,8 @@
 // ahead of the trusted time. A stored lead is shortened here as soon as the clock is set back, because new entries of
 // the book then have that earlier time.
 
-import type { BlockState } from '@leastwise/base/node'
-import { evictionBook } from '../../../eviction/eviction-book.ts'
+import { evictionBook } from '@leastwise/membership/eviction/eviction-book.ts'
+import type { BlockState } from '@leastwise/storage/state/state-types.ts'
 import { type CaEvent, type CaState, type CaTimes, evolveCa } from './ca-events.ts'
 import { decideRotationEnd } from './ca-rotation.ts'
 import { type CaSettings, unstoredSettings } from './ca-settings.ts'

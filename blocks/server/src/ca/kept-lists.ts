@@ -10,7 +10,8 @@
 // - A kept list of either kind is up to date if the CA has added no entry since it was signed.
 
 import { asError, timeoutError } from '@leastwise/base'
-import { emitWarning, waitAtMost } from '@leastwise/base/node'
+import { waitAtMost } from '@leastwise/base/node/clock.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { type ListHistory, type ListStep, markOf } from './list-history.ts'
 
 /** This is an hour less than the life of a list, so the machines turn to another server while theirs is valid. */

@@ -2,11 +2,11 @@
 // stored before its promise resolves. The rules themselves are in `ca-nodes.ts`.
 
 import { checkArgument } from '@leastwise/base'
-import type { Emit } from '@leastwise/base/node'
-import type { NodeId } from '../../../certificate/node-identity.ts'
-import { evictionsIn } from '../../../eviction/eviction-book.ts'
-import { NODE_ID, ROLE } from '../../../helpers/rules.ts'
-import { nodeOf } from '../../../membership/membership-state.ts'
+import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { NODE_ID, ROLE } from '@leastwise/identity/helpers/rules.ts'
+import { evictionsIn } from '@leastwise/membership/eviction/eviction-book.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { Emit } from '@leastwise/storage/block/block-events.ts'
 import type { CaEvent } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import { decideEviction, decideRole, describeNode, describeNodes } from './ca-nodes.ts'

@@ -12,15 +12,15 @@ import {
   STRING,
   WHOLE_NUMBER,
 } from '@leastwise/base'
-import { BLOCK_OPTIONS, type WithStorage } from '@leastwise/base/node'
-import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/list-codec.ts'
-import { X509_INPUT, ZONE } from '../../../helpers/rules.ts'
-import { recoveries } from '../../../recovery/recoveries.ts'
-import { copyRootOptions } from '../ca/ca-root.ts'
-import { type CaSettings, DEFAULT_SETTINGS, settingsIn } from '../ca/ca-settings.ts'
-import type { CaOptions, OpenCa } from '../ca/ca-types.ts'
-import { expectCluster } from '../ca/expected-cluster.ts'
-import { checkLifetime } from '../ca/grant.ts'
+import { X509_INPUT, ZONE } from '@leastwise/identity/helpers/rules.ts'
+import { EVICTION_LIST_LIFETIME_MS } from '@leastwise/membership/eviction/list-codec.ts'
+import { recoveries } from '@leastwise/membership/recovery/recoveries.ts'
+import { BLOCK_OPTIONS, type WithStorage } from '@leastwise/storage/block/open-block.ts'
+import { copyRootOptions } from './ca-root.ts'
+import { type CaSettings, DEFAULT_SETTINGS, settingsIn } from './ca-settings.ts'
+import type { CaOptions, OpenCa } from './ca-types.ts'
+import { expectCluster } from './expected-cluster.ts'
+import { checkLifetime } from './grant.ts'
 
 export interface CaArguments {
   /** A copy of the options, whose getters stay live. */

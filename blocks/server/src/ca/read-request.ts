@@ -5,15 +5,15 @@
 
 import { webcrypto } from 'node:crypto'
 import { checkArgument } from '@leastwise/base'
-import { readDocument } from '../../../certificate/document.ts'
-import { type DerReader, enter, openDer, peekTag, readContent, skipAny } from '../../../der/reader.ts'
-import { BOOLEAN, implicit, OCTET_STRING, SEQUENCE } from '../../../der/tags.ts'
-import { encodeOid } from '../../../der/writer.ts'
-import { IdentityError } from '../../../errors.ts'
-import { X509_INPUT } from '../../../helpers/rules.ts'
-import { isX509Input } from '../../../pem/pem-file.ts'
-import { agreeingCsr, CSR_DOCUMENT, type Csr, parseCsr } from '../../../request/csr.ts'
-import { readPem, type X509Input } from '../given-files.ts'
+import { readDocument } from '@leastwise/identity/certificate/document.ts'
+import { type DerReader, enter, openDer, peekTag, readContent, skipAny } from '@leastwise/identity/der/reader.ts'
+import { BOOLEAN, implicit, OCTET_STRING, SEQUENCE } from '@leastwise/identity/der/tags.ts'
+import { encodeOid } from '@leastwise/identity/der/writer.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { X509_INPUT } from '@leastwise/identity/helpers/rules.ts'
+import { isX509Input } from '@leastwise/identity/pem/pem-file.ts'
+import { agreeingCsr, CSR_DOCUMENT, type Csr, parseCsr } from '@leastwise/identity/request/csr.ts'
+import { readPem, type X509Input } from '../protocol/given-files.ts'
 
 /** The bytes with which the identifier of each RSA key and RSA signature begins (RFC 8017 appendix C). */
 const PKCS1 = Buffer.from(encodeOid('1.2.840.113549.1.1').subarray(2))
@@ -101,7 +101,7 @@ export async function parseRequest(csr: X509Input | Csr, { rsa }: RequestOptions
 }
 
 const loadAndReadRsa = async (der: Uint8Array<ArrayBuffer>): Promise<Csr> =>
-  await (await import('../../../x509/rsa-request.ts')).readRsaRequest(der, webcrypto)
+  await (await import('@leastwise/identity/x509/rsa-request.ts')).readRsaRequest(der, webcrypto)
 
 /** Returns the bytes of a parsed request, and any other input unchanged. */
 export const requestIn = (csr: X509Input | Csr): X509Input =>

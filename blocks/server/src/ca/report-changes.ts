@@ -1,9 +1,9 @@
 // Emits the events of evictions and root rotations by comparing each state of the CA with the one before.
 
 import { AsyncResource } from 'node:async_hooks'
-import type { Emit } from '@leastwise/base/node'
-import { changedKeys } from '../../../collections/sharded-map.ts'
-import { isEvicted } from '../../../membership/membership-state.ts'
+import { changedKeys } from '@leastwise/membership/collections/sharded-map.ts'
+import { isEvicted } from '@leastwise/membership/membership/membership-state.ts'
+import type { Emit } from '@leastwise/storage/block/block-events.ts'
 import type { CaState } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import { targetOf } from './ca-rotation.ts'

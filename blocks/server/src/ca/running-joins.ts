@@ -4,8 +4,8 @@
 // certificate. Nobody is evicted for that, because a revocation may be routine, and an eviction is final.
 
 import { equalBytes, errorCodeOf } from '@leastwise/base'
-import { findOpenTokens, type OpenTokens } from '@leastwise/base/node'
-import { IdentityError } from '../../../errors.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { findOpenTokens, type OpenTokens } from '../protocol/open-tokens.ts'
 import type { CaLog } from './ca-log.ts'
 import type { StoredCertificate } from './store-certificate.ts'
 import { decideWithdrawal } from './withdrawn-certificates.ts'

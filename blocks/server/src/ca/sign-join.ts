@@ -7,12 +7,12 @@
 // 3. after the commit, for a revocation that another server has stored during the commit
 
 import { equalBytes, isBytes } from '@leastwise/base'
-import { findOpenTokens } from '@leastwise/base/node'
-import { nodeOf } from '../../../membership/membership-state.ts'
-import { superseded } from '../../../recovery/returning-node.ts'
-import type { Csr } from '../../../request/csr.ts'
-import { parseCertificateChain } from '../../../verifying/chain.ts'
-import type { X509Input } from '../given-files.ts'
+import type { Csr } from '@leastwise/identity/request/csr.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { superseded } from '@leastwise/membership/recovery/returning-node.ts'
+import type { X509Input } from '../protocol/given-files.ts'
+import { findOpenTokens } from '../protocol/open-tokens.ts'
 import type { CaState } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import type { CaGrant } from './ca-types.ts'

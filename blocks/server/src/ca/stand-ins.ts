@@ -1,16 +1,16 @@
 // `openCa` shares three state machines with a manager: `membership`, `evictionBook` and `clusterAuthority`. They ask for
 // facts that `openCa` does not store or need. This file supplies a stand-in value for each of them, and says why.
 
-import type { ClusterId, NodeId, Role } from '../../../certificate/node-identity.ts'
-import type { Eviction } from '../../../eviction/eviction.ts'
-import { type EvictionBook, type EvictionEvent, evictionBook } from '../../../eviction/eviction-book.ts'
-import { DEFAULT_LIFETIME_MS } from '../../../issuing/lifetime.ts'
-import { membership, withAdmittedNode } from '../../../membership/membership.ts'
-import { type Membership, nodeOf } from '../../../membership/membership-state.ts'
-import type { NodeRecord } from '../../../membership/node-record.ts'
-import { type AuthorityState, clusterAuthority } from '../../../rotation/authority-state.ts'
-import type { FoundedAuthority } from '../../../rotation/founded.ts'
-import type { RotationCommand, RotationEvent } from '../../../rotation/rotation-messages.ts'
+import type { ClusterId, NodeId, Role } from '@leastwise/identity/certificate/node-identity.ts'
+import { DEFAULT_LIFETIME_MS } from '@leastwise/identity/issuing/lifetime.ts'
+import type { Eviction } from '@leastwise/membership/eviction/eviction.ts'
+import { type EvictionBook, type EvictionEvent, evictionBook } from '@leastwise/membership/eviction/eviction-book.ts'
+import { membership, withAdmittedNode } from '@leastwise/membership/membership/membership.ts'
+import { type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import { type AuthorityState, clusterAuthority } from '@leastwise/membership/rotation/authority-state.ts'
+import type { FoundedAuthority } from '@leastwise/membership/rotation/founded.ts'
+import type { RotationCommand, RotationEvent } from '@leastwise/membership/rotation/rotation-messages.ts'
 
 /** What `openCa` keeps of a request for a certificate, in place of the CSR. A retry has the same summary. */
 export const summarizeRequest = (keyHash: string, lifetimeMs: number): string => `${keyHash} ${lifetimeMs}`

@@ -1,10 +1,10 @@
 // The commit that decides whether a signed certificate may leave the CA. Signing takes time, so the node may have been
 // evicted, or got another role, or the root may have changed. Such a certificate is neither stored nor returned.
 
-import type { Zone } from '../../../certificate/zone.ts'
-import { nodeOf } from '../../../membership/membership-state.ts'
-import type { Csr } from '../../../request/csr.ts'
-import { confirmsRoot } from '../root-confirmation.ts'
+import type { Zone } from '@leastwise/identity/certificate/zone.ts'
+import type { Csr } from '@leastwise/identity/request/csr.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { confirmsRoot } from '../protocol/root-confirmation.ts'
 import type { CaEvent, CaState, CaTimes, CertificateIssued } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import { planCertificate, type WantedCertificate } from './ca-nodes.ts'

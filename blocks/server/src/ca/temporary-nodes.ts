@@ -2,10 +2,10 @@
 // file decides when it has expired, so that `openSecrets` can release its grants without an eviction.
 // The zone makes a node temporary. It is in each certificate, so a restore does not lose it.
 
-import type { ListWatch } from '@leastwise/base/node'
-import type { NodeId } from '../../../certificate/node-identity.ts'
-import { nodeOf } from '../../../membership/membership-state.ts'
-import type { NodeRecord } from '../../../membership/node-record.ts'
+import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import type { ListWatch } from '../protocol/list-watch.ts'
 import type { CaState } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import { zoneOf } from './ca-nodes.ts'

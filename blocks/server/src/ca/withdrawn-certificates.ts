@@ -10,14 +10,14 @@
 // `now` is the clock, which may be far ahead. `trustedTime` follows only jumps of less than twelve hours, so it may be
 // ahead too. `storedTime` is the last trusted time that was stored, and `evolveCa` judges an expiry by it.
 
-import { IdentityError } from '../../../errors.ts'
-import type { EvictionReason } from '../../../eviction/eviction.ts'
-import { evictionBook } from '../../../eviction/eviction-book.ts'
-import { ofCertificates } from '../../../eviction/evictions-from.ts'
-import { hasFullRecord, hasOutlived, lifetimesPassed } from '../../../membership/lifetimes-passed.ts'
-import { EVICTION_MARGIN_MS } from '../../../membership/membership.ts'
-import { nodeOf } from '../../../membership/membership-state.ts'
-import type { LiveCertificate, NodeRecord } from '../../../membership/node-record.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { EvictionReason } from '@leastwise/membership/eviction/eviction.ts'
+import { evictionBook } from '@leastwise/membership/eviction/eviction-book.ts'
+import { ofCertificates } from '@leastwise/membership/eviction/evictions-from.ts'
+import { hasFullRecord, hasOutlived, lifetimesPassed } from '@leastwise/membership/membership/lifetimes-passed.ts'
+import { EVICTION_MARGIN_MS } from '@leastwise/membership/membership/membership.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { LiveCertificate, NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { CaEvent, CaState, CaTimes } from './ca-events.ts'
 
 /** The eviction list has room for 2 ** 20 entries. Its last sixteenth stays free for `evict` and `setRole`. */

@@ -1,10 +1,10 @@
 // A zone is a named part of the cluster. The CA signs it into a node's DNS name, so the node cannot choose it. This
 // file only reads that name, and verifies no signature.
 
-import type { Certificate } from '../../certificate/certificate.ts'
-import { parseNodeSubject } from '../../certificate/node-identity.ts'
-import { readNodeNames } from '../../certificate/node-names.ts'
-import type { Zone } from '../../certificate/zone.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { readNodeNames } from '@leastwise/identity/certificate/node-names.ts'
+import type { Zone } from '@leastwise/identity/certificate/zone.ts'
 
 /** Returns the zone in the certificate of a node, as fields to spread. They are empty for a node without a zone. */
 export function certifiedZone({ dnsNames, subject }: Certificate): { readonly zone?: Zone } {

@@ -2,9 +2,9 @@
 // This file puts the roots into that list and reads them back. It also names the list's signer for an external CA.
 
 import { formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/base/node'
-import type { NodeId } from '../../certificate/node-identity.ts'
-import type { Eviction } from '../../eviction/eviction.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Eviction } from '@leastwise/membership/eviction/eviction.ts'
 
 // The list has no field for roots. So the PEM of the roots is cut into pieces, and each piece is sent as the eviction
 // of a certificate that does not exist. These entries have expired, so they evict nothing. Released nodes read the

@@ -11,7 +11,7 @@
 // `stored` is the state of the secrets, and `memory` is what the CA of this process knows without reading its store.
 // The list of evictions has a number, and a mark with which a later list can continue it.
 
-import type { Answer } from '../protocol/answer.ts'
+import type { Answer } from '@leastwise/secrets/wire/answer.ts'
 import type { DeliveryEvents } from './delivery-events.ts'
 import { formatHeld, formatTag, holdsView, listMarkOf, type PollRequest } from './poll-request.ts'
 import { hasTasks, type SecretsState } from './secrets-state.ts'

@@ -5,8 +5,10 @@
 // among rewrites, but not between the two kinds. So a write starts only after all writes of the other kind have ended.
 
 import { createSerialQueue } from '@leastwise/base'
-import { type Block, type BlockState, withCallerStack } from '@leastwise/base/node'
-import { SecretsError } from '../../errors.ts'
+import { withCallerStack } from '@leastwise/base/node/caller-stack.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
+import type { BlockState } from '@leastwise/storage/state/state-types.ts'
 import type { SecretsState, StoredEvent } from './secrets-state.ts'
 
 type StoredSecrets = BlockState<SecretsState, StoredEvent>

@@ -15,13 +15,13 @@ import {
   STRING,
   STRING_OR_BYTES,
 } from '@leastwise/base'
-import { EMPTY_RECORD } from '@leastwise/base/node'
-import { secretByName } from '../../catalogue/catalogue-queries.ts'
-import { checkReach } from '../../catalogue/reach.ts'
-import { SecretsError } from '../../errors.ts'
-import { checkId, checkValueSize } from '../../limits.ts'
-import { copyValue } from '../../secret.ts'
-import { checkSetNames } from '../tmpfs/task-sets.ts'
+import { secretByName } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { checkReach } from '@leastwise/secrets/catalogue/reach.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { checkId, checkValueSize } from '@leastwise/secrets/limits.ts'
+import { checkSetNames } from '@leastwise/secrets/node/tmpfs/task-sets.ts'
+import { copyValue } from '@leastwise/secrets/secret.ts'
+import { EMPTY_RECORD } from '@leastwise/storage/state/state-types.ts'
 import type { Decide, OrderedCalls } from './call-order.ts'
 import {
   type Change,

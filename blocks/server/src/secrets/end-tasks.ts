@@ -1,7 +1,8 @@
 // Ends tasks that the application has not released itself: those that a worker reports as finished, and those of a lost
 // node.
 
-import type { BlockState, Emit, EventFacts } from '@leastwise/base/node'
+import type { Emit, EventFacts } from '@leastwise/storage/block/block-events.ts'
+import type { BlockState } from '@leastwise/storage/state/state-types.ts'
 import { decideSecrets, type SecretsState, type StoredEvent } from './secrets-state.ts'
 
 export type TaskEnd = Extract<EventFacts, { event: 'task-ended' }>

@@ -2,7 +2,9 @@
 // by replacing all records with a snapshot.
 
 import { asError } from '@leastwise/base'
-import { type BlockState, emitWarning, waitAtMost } from '@leastwise/base/node'
+import { waitAtMost } from '@leastwise/base/node/clock.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import type { BlockState } from '@leastwise/storage/state/state-types.ts'
 import type { SecretsState, StoredEvent } from './secrets-state.ts'
 
 /** Erasing writes the whole state. So it waits for further changes, and `put` does not pay for it. */

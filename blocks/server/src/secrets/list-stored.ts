@@ -3,8 +3,8 @@
 // The catalogue is the stored state of the secrets and their grants, and `partsOf` returns its maps. `memory` is what
 // the CA of this process knows without reading its store. It is live if it follows the CA's evictions.
 
-import { listSecrets } from '../../catalogue/catalogue-queries.ts'
-import { partsOf, sortedTasks } from '../../catalogue/catalogue-state.ts'
+import { listSecrets } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { partsOf, sortedTasks } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import type { OrderedCalls } from './call-order.ts'
 import { requireSecret } from './plan-changes.ts'
 import { readNodes } from './read-nodes.ts'

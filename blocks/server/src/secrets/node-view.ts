@@ -7,16 +7,16 @@
 // a map by a new one, so `===` shows that a map is unchanged.
 
 import { checkNoInheritedZone, formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/base/node'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import {
   byText,
   type CatalogueParts,
   type GrantedTask,
   partsOf,
   type TaskSet,
-} from '../../catalogue/catalogue-state.ts'
-import { PersistentMap } from '../../catalogue/persistent-map.ts'
-import type { SentTask } from '../protocol/answer.ts'
+} from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import { PersistentMap } from '@leastwise/secrets/catalogue/persistent-map.ts'
+import type { SentTask } from '@leastwise/secrets/wire/answer.ts'
 import type { SecretsState } from './secrets-state.ts'
 
 const HASH_BYTES = 16

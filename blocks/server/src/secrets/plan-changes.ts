@@ -6,13 +6,13 @@
 // and undefined if the CA was not asked. The `users` of a secret are the tasks to which it is granted.
 
 import { randomUUID } from 'node:crypto'
-import type { EventFacts } from '@leastwise/base/node'
-import type { SecretCatalogueCommand } from '../../catalogue/catalogue-commands.ts'
-import { grantOf, type SecretDetails, secretByName } from '../../catalogue/catalogue-queries.ts'
-import type { SecretCatalogueState } from '../../catalogue/catalogue-state.ts'
-import { neededBy } from '../../catalogue/decide-values.ts'
-import { SecretsError } from '../../errors.ts'
-import { DEFAULT_FILE_MODE } from '../../reference.ts'
+import type { SecretCatalogueCommand } from '@leastwise/secrets/catalogue/catalogue-commands.ts'
+import { grantOf, type SecretDetails, secretByName } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import { neededBy } from '@leastwise/secrets/catalogue/decide-values.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { DEFAULT_FILE_MODE } from '@leastwise/secrets/reference.ts'
+import type { EventFacts } from '@leastwise/storage/block/block-events.ts'
 import { orphaned } from './end-tasks.ts'
 import type { FindNode } from './read-nodes.ts'
 import {

@@ -2,9 +2,9 @@
 // name or the zones of a secret, because an application may pass its message on to the node.
 
 import { checkArgument, checkNoInheritedZone, STRING } from '@leastwise/base'
-import { secretByName } from '../../catalogue/catalogue-queries.ts'
-import { type CataloguedSecret, partsOf } from '../../catalogue/catalogue-state.ts'
-import { SecretsError } from '../../errors.ts'
+import { secretByName } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { type CataloguedSecret, partsOf } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { SecretsState } from './secrets-state.ts'
 import type { OpenSecrets } from './secrets-types.ts'
 import type { ServerParts } from './server-parts.ts'

@@ -11,7 +11,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { clearTimeout as clearTimer, setTimeout as setTimer } from 'node:timers'
 import { onAbort, readMonotonic } from '@leastwise/base'
-import { partsOf } from '../../catalogue/catalogue-state.ts'
+import { partsOf } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import { endTasks, orphaned, type TaskEnd } from './end-tasks.ts'
 import type { SecretsState } from './secrets-state.ts'
 import type { ServerParts } from './server-parts.ts'

@@ -7,7 +7,7 @@ import {
   eventsOfSecret,
   type GrantedTask,
   partsOf,
-} from '../../catalogue/catalogue-state.ts'
+} from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import { type SecretsState, type StoredEvent, toStoredEvent } from './secrets-state.ts'
 
 const UTF8 = /* @__PURE__ */ new TextEncoder()

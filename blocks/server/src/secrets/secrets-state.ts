@@ -2,13 +2,13 @@
 // function turns commands into events or throws, and `evolveSecrets` applies an event. Neither changes its arguments.
 
 import { randomUUID } from 'node:crypto'
-import { secretCatalogue } from '../../catalogue/catalogue.ts'
-import type { SecretCatalogueCommand } from '../../catalogue/catalogue-commands.ts'
-import type { SecretCatalogueEvent } from '../../catalogue/catalogue-events.ts'
-import { partsOf, restoredEvent, type SecretCatalogueState } from '../../catalogue/catalogue-state.ts'
-import { PersistentMap } from '../../catalogue/persistent-map.ts'
-import { SecretsError } from '../../errors.ts'
-import { decodeCatalogueEvent, textOfOwnEvent } from '../../wire/codecs.ts'
+import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
+import type { SecretCatalogueCommand } from '@leastwise/secrets/catalogue/catalogue-commands.ts'
+import type { SecretCatalogueEvent } from '@leastwise/secrets/catalogue/catalogue-events.ts'
+import { partsOf, restoredEvent, type SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import { PersistentMap } from '@leastwise/secrets/catalogue/persistent-map.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { decodeCatalogueEvent, textOfOwnEvent } from '@leastwise/secrets/wire/codecs.ts'
 
 // The table below describes how this state is stored. The catalogue is the pure decider of the secrets and their
 // grants, and a grant assigns a task to a node. "In parts" means that one commit may take several records.

@@ -1,6 +1,6 @@
 // The public types of `openSecrets`: its options and its result.
 
-import type { BlockMethods, BlockOptions, WithStorage } from '@leastwise/base/node'
+import type { BlockMethods, BlockOptions, WithStorage } from '@leastwise/storage/block/open-block.ts'
 
 /** The part of a result of `openCa` that the secrets use. */
 export interface SecretsCa {

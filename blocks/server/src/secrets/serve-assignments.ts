@@ -13,8 +13,8 @@
 // A heartbeat tells the worker that nothing has changed, and keeps its request open. A worker also reports its ended
 // and blocked tasks here.
 
-import { LINK_VERSION, type SecretsLink } from '@leastwise/base/node'
-import { encodeAnswer } from '../protocol/answer.ts'
+import { encodeAnswer } from '@leastwise/secrets/wire/answer.ts'
+import { LINK_VERSION, type SecretsLink } from '@leastwise/storage/block/block-links.ts'
 import { type AnswerParts, buildAnswer } from './build-answer.ts'
 import { createDeliveryEvents } from './delivery-events.ts'
 import { holdsView, listMarkOf, listNumberOf, type PollRequest } from './poll-request.ts'

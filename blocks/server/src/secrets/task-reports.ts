@@ -2,7 +2,7 @@
 //
 // A worker names each task by the random id of its grant. `exitCodes` has the same order as `ended`.
 
-import { byText, partsOf } from '../../catalogue/catalogue-state.ts'
+import { byText, partsOf } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import { endedWith, endTasks } from './end-tasks.ts'
 import type { SecretsState } from './secrets-state.ts'
 import type { ServerParts } from './server-parts.ts'

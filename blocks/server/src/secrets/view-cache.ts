@@ -5,8 +5,8 @@
 // A set is what the worker gets: all tasks and values of a view (complete), or only the changes (incremental). Its
 // `resultsIn` becomes the worker's next cursor.
 
-import type { AssignmentSet } from '../../assignments/assignment-set.ts'
-import type { SentTask } from '../protocol/answer.ts'
+import type { AssignmentSet } from '@leastwise/secrets/assignments/assignment-set.ts'
+import type { SentTask } from '@leastwise/secrets/wire/answer.ts'
 import { computeView, type NodeView, withoutWithdrawnTasks } from './node-view.ts'
 import type { PollRequest } from './poll-request.ts'
 import { hasTasks, type SecretsState } from './secrets-state.ts'

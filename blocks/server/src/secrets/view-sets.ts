@@ -4,9 +4,13 @@
 // A view lists the tasks and the versions of secrets that a node should hold, without values. A set adds the values. A
 // cursor is the hash of the view that the worker says it holds.
 
-import { type AssignmentChange, type AssignmentSet, completeSet } from '../../assignments/assignment-set.ts'
-import { partsOf } from '../../catalogue/catalogue-state.ts'
-import type { SentTask } from '../protocol/answer.ts'
+import {
+  type AssignmentChange,
+  type AssignmentSet,
+  completeSet,
+} from '@leastwise/secrets/assignments/assignment-set.ts'
+import { partsOf } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import type { SentTask } from '@leastwise/secrets/wire/answer.ts'
 import type { NodeView } from './node-view.ts'
 import type { SecretsState } from './secrets-state.ts'
 

@@ -11,7 +11,7 @@
 // join.
 import { createHash } from 'node:crypto'
 import { decodeText, formatHex, RENEWAL_ID_PREFIX, RETURN_CLAIM } from '@leastwise/base'
-import { systemDigest, systemRandom } from '@leastwise/base/node'
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
 import { readRequest } from './read-request.ts'
 
 const HASH_BYTES = 32

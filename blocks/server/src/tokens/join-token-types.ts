@@ -1,8 +1,8 @@
 // The public types of `openJoinTokens`: its options and its result.
 
-import type { BlockMethods, BlockOptions, WithStorage } from '@leastwise/base/node'
-import type { CreatedJoinToken, JoinTokenOptions } from '../registry/mint-join-token.ts'
-import type { Redemption, TokenRecord } from '../registry/state.ts'
+import type { BlockMethods, BlockOptions, WithStorage } from '@leastwise/storage/block/open-block.ts'
+import type { CreatedJoinToken, JoinTokenOptions } from '@leastwise/tokens/registry/mint-join-token.ts'
+import type { Redemption, TokenRecord } from '@leastwise/tokens/registry/state.ts'
 
 /** The form of {@link OpenJoinTokensOptions} with a directory and a fixed trust bundle. */
 export interface JoinTokensOptions extends BlockOptions {

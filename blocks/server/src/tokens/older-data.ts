@@ -1,10 +1,10 @@
 // Says whether a stored token was created for the current roots. Each token stores the hash of its trust bundle for
 // that. The tokens of release 0.5 lack this hash, and must keep working, so this file assumes one for them.
 
-import { get } from '../persistent-map.ts'
-import { checkRoots } from '../registry/redeem-join-token.ts'
-import type { TokenRegistry } from '../registry/state.ts'
-import type { TokenHash } from '../token-hash.ts'
+import { get } from '@leastwise/tokens/persistent-map.ts'
+import { checkRoots } from '@leastwise/tokens/registry/redeem-join-token.ts'
+import type { TokenRegistry } from '@leastwise/tokens/registry/state.ts'
+import type { TokenHash } from '@leastwise/tokens/token-hash.ts'
 
 /** Throws `TOKEN_REVOKED` for a token of other roots. A token without a stored hash passes. */
 export function checkTokenRoots(registry: TokenRegistry, secretHash: TokenHash, bundleHash: string): void {

@@ -1,10 +1,10 @@
 // Decides which ended join tokens `openJoinTokens` forgets, so that its state stays small. A forgotten token admits
 // nobody.
 
-import { remove, values } from '../persistent-map.ts'
-import type { TokenEvent } from '../registry/events.ts'
-import { pruneInBatches } from '../registry/registry.ts'
-import type { TokenRegistry } from '../registry/state.ts'
+import { remove, values } from '@leastwise/tokens/persistent-map.ts'
+import type { TokenEvent } from '@leastwise/tokens/registry/events.ts'
+import { pruneInBatches } from '@leastwise/tokens/registry/registry.ts'
+import type { TokenRegistry } from '@leastwise/tokens/registry/state.ts'
 
 /** During an incident, `list` and each refusal must still name a revoked token. */
 const REVOKED_KEPT_MS = 7 * 86_400_000

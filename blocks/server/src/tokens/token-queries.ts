@@ -1,9 +1,9 @@
 // Answers the questions that a CA of this process asks about a token, while it signs for a join.
 
-import type { OpenTokens } from '@leastwise/base/node'
-import { get } from '../persistent-map.ts'
-import { recall } from '../registry/redemptions.ts'
-import type { TokenRegistry } from '../registry/state.ts'
+import { get } from '@leastwise/tokens/persistent-map.ts'
+import { recall } from '@leastwise/tokens/registry/redemptions.ts'
+import type { TokenRegistry } from '@leastwise/tokens/registry/state.ts'
+import type { OpenTokens } from '../protocol/open-tokens.ts'
 import { identifyRequest } from './identify-request.ts'
 
 /**

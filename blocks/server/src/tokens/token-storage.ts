@@ -1,9 +1,11 @@
 // Stores the token registry as events, in a directory or a store.
 
-import { type Block, type BlockState, openBlockState } from '@leastwise/base/node'
-import type { TokenEvent } from '../registry/events.ts'
-import { tokenRegistry } from '../registry/registry.ts'
-import { type TokenRegistry, withoutPrunedRedemptions } from '../registry/state.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
+import { openBlockState } from '@leastwise/storage/state/block-state.ts'
+import type { BlockState } from '@leastwise/storage/state/state-types.ts'
+import type { TokenEvent } from '@leastwise/tokens/registry/events.ts'
+import { tokenRegistry } from '@leastwise/tokens/registry/registry.ts'
+import { type TokenRegistry, withoutPrunedRedemptions } from '@leastwise/tokens/registry/state.ts'
 
 /** `tokens-kept` is a snapshot of the whole registry. */
 type StoredEvent = TokenEvent | { readonly type: 'tokens-kept'; readonly registry: TokenRegistry }

@@ -1,10 +1,10 @@
 // Counts one use of a token for a request, and returns its grant. `identify-request.ts` decides under which hash a
 // request counts.
 
-import { grantOf } from '../registry/redeem-join-token.ts'
-import { tokenRegistry } from '../registry/registry.ts'
-import { redemptionOf, type TokenRegistry } from '../registry/state.ts'
-import type { TokenHash } from '../token-hash.ts'
+import { grantOf } from '@leastwise/tokens/registry/redeem-join-token.ts'
+import { tokenRegistry } from '@leastwise/tokens/registry/registry.ts'
+import { redemptionOf, type TokenRegistry } from '@leastwise/tokens/registry/state.ts'
+import type { TokenHash } from '@leastwise/tokens/token-hash.ts'
 import { type IdentifiedRequest, withUnusableId } from './identify-request.ts'
 
 export interface WantedUse {

@@ -12,9 +12,9 @@ import {
   type KeyObject,
   randomBytes,
 } from 'node:crypto'
-import { ownWrapper } from '../../copies/unwrapped-keys.ts'
-import type { KeyWrapper } from '../../ports.ts'
-import { inSlices, offsetsIn } from './in-slices.ts'
+import { ownWrapper } from '@leastwise/base/copies/unwrapped-keys.ts'
+import { inSlices, offsetsIn } from '@leastwise/base/node/in-slices.ts'
+import type { KeyWrapper } from '@leastwise/base/ports.ts'
 
 const CIPHER = 'aes-256-gcm'
 const NONCE_BYTES = 12

@@ -2,8 +2,8 @@
 // describes the members that the block passes on.
 
 import { join } from 'node:path'
-import { createSerialQueue, type SerialQueue } from '../../async/serial-queue.ts'
-import type { ErrorClass } from '../../errors/coded-errors.ts'
+import { createSerialQueue, type SerialQueue } from '@leastwise/base/async/serial-queue.ts'
+import type { ErrorClass } from '@leastwise/base/errors/coded-errors.ts'
 import type { DirectoryErrorClass } from '../directory/adopt-directory.ts'
 import { translateFileSystemError } from '../directory/data-directory.ts'
 

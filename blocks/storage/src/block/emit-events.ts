@@ -2,9 +2,9 @@
 // cannot flood the listener with equal events.
 
 import { AsyncResource } from 'node:async_hooks'
-import { asError } from '../../errors/coded-errors.ts'
-import type { Clock } from '../../ports.ts'
-import { emitWarning } from '../warning.ts'
+import { asError } from '@leastwise/base/errors/coded-errors.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import type { Clock } from '@leastwise/base/ports.ts'
 import type { BlockEvent, Emit, EventFacts } from './block-events.ts'
 
 type Listener = (event: BlockEvent) => unknown

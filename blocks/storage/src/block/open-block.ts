@@ -2,7 +2,7 @@
 // its unlock key, runs its writes one at a time, and implements `lock` and `close`.
 
 import { join, resolve } from 'node:path'
-import { checkArgument, type Rules, readOptions } from '../../arguments/read-options.ts'
+import { checkArgument, type Rules, readOptions } from '@leastwise/base/arguments/read-options.ts'
 import {
   DIRECTORY,
   FUNCTION,
@@ -11,21 +11,21 @@ import {
   STRING_OR_BYTES,
   UNLOCK_KEYS,
   WHOLE_NUMBER,
-} from '../../arguments/rules.ts'
-import { createSerialQueue, type SerialQueue } from '../../async/serial-queue.ts'
-import type { ErrorClass } from '../../errors/coded-errors.ts'
-import type { Clock, KeyWrapper } from '../../ports.ts'
-import { findCredential } from '../../text/typed-text.ts'
-import { decodeUnlockKey } from '../../text/unlock-key-text.ts'
-import { withCallerStack } from '../caller-stack.ts'
-import { systemClock } from '../clock.ts'
+} from '@leastwise/base/arguments/rules.ts'
+import { createSerialQueue, type SerialQueue } from '@leastwise/base/async/serial-queue.ts'
+import type { ErrorClass } from '@leastwise/base/errors/coded-errors.ts'
+import { withCallerStack } from '@leastwise/base/node/caller-stack.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { unsetUnlockKeyError } from '@leastwise/base/node/unlock-key.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import type { Clock, KeyWrapper } from '@leastwise/base/ports.ts'
+import { findCredential } from '@leastwise/base/text/typed-text.ts'
+import { decodeUnlockKey } from '@leastwise/base/text/unlock-key-text.ts'
 import { type DirectoryErrorClass, resolveDataDirectory } from '../directory/adopt-directory.ts'
 import { prepareDataDirectory } from '../directory/data-directory.ts'
 import { holdDirectory, type StateFileStatus } from '../directory/hold-directory.ts'
 import { retryUntilDirectoryFree } from '../directory/wait-for-directory.ts'
 import { IN_DATABASE, type Store } from '../stores/store.ts'
-import { unsetUnlockKeyError } from '../unlock-key.ts'
-import { emitWarning } from '../warning.ts'
 import { createBlockWrapper } from './aes-box.ts'
 import { type BlockEvent, type Emit, keyChangeEvent } from './block-events.ts'
 import { createLifetime, type Lifetime } from './block-lifetime.ts'

@@ -3,7 +3,7 @@
 
 import { chmodSync, lstatSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ErrorClass } from '../../errors/coded-errors.ts'
+import type { ErrorClass } from '@leastwise/base/errors/coded-errors.ts'
 import { warnOfPermissions } from './file-rules.ts'
 import { tightenPermissions, tightenPermissionsRecursively } from './tighten.ts'
 

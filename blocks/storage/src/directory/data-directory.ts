@@ -18,8 +18,8 @@ import {
   statSync,
 } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import { errorCodeOf } from '../../errors/coded-errors.ts'
-import { isError } from '../../realms.ts'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
+import { isError } from '@leastwise/base/realms.ts'
 import {
   type DirectoryErrorClass,
   type DirectoryOwnerKind,

@@ -1,4 +1,4 @@
-import { emitWarning } from '../warning.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 
 const emittedWarnings = new Set<string>()
 

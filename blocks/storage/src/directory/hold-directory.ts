@@ -2,8 +2,8 @@
 
 import { closeSync, constants, existsSync, openSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ErrorClass } from '../../errors/coded-errors.ts'
-import { hasProcFile, isWindows } from '../platform.ts'
+import type { ErrorClass } from '@leastwise/base/errors/coded-errors.ts'
+import { hasProcFile, isWindows } from '@leastwise/base/node/platform.ts'
 import type { DirectoryErrorClass } from './adopt-directory.ts'
 import { openDirectories } from './open-directories.ts'
 import { acquireSocketLock, readFileIdentity, translateSocketError } from './socket-lock.ts'

@@ -6,13 +6,13 @@
 // only if the claim exists already. A claim stays until the file has another content, so it blocks nobody.
 
 import { basename, dirname, join } from 'node:path'
-import { errorCodeOf } from '../../errors/coded-errors.ts'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
 import {
   replaceSharedFile,
   type SharedFileOutcome,
   type SharedFileSteps,
   systemSharedFileSteps,
-} from './replace-shared-file.ts'
+} from '@leastwise/base/node/replace-shared-file.ts'
 
 /**
  * Replaces the file atomically and durably, with mode 0600, if its content still has the id `formerId`.

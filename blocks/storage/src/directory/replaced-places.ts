@@ -5,7 +5,7 @@
 import { existsSync, realpathSync, statfsSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative, resolve, sep } from 'node:path'
-import { emitWarning } from '../warning.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 
 /**
  * The outputs of Next.js and Nitro, an installed package, and a release of Capistrano, which is named by its time.

@@ -1,7 +1,7 @@
 // Warns that a save replaces what another process has written. It is for calls that must not refuse that, because
 // released applications rely on them.
 
-import { emitWarning } from '../warning.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 
 const warnedPaths = new Set<string>()
 

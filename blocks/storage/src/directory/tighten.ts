@@ -2,7 +2,7 @@
 
 import { closeSync, constants, fchmodSync, fstatSync, lstatSync, openSync, readdirSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
-import { errorCodeOf } from '../../errors/coded-errors.ts'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
 
 const OWNER_BITS = 0o700
 const GROUP_BITS = 0o070

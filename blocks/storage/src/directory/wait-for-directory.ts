@@ -1,6 +1,6 @@
-import { errorCodeOf } from '../../errors/coded-errors.ts'
-import type { Clock } from '../../ports.ts'
-import { systemClock } from '../clock.ts'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import type { Clock } from '@leastwise/base/ports.ts'
 
 const RETRY_PAUSE_MS = 100
 

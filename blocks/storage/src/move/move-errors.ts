@@ -4,7 +4,7 @@
 // A move copies the state of blocks from one storage, the source, to another, the target. It closes the source, so that
 // no server runs on it again. The option `targetIsLost` undoes a move: it lets the source open again.
 
-import { type ErrorClass, errorCodeOf } from '../../errors/coded-errors.ts'
+import { type ErrorClass, errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
 import type { BlockErrorClass } from '../block/open-block.ts'
 
 const PROBLEMS = {

@@ -1,7 +1,16 @@
 // The options of `moveBlocks`, and their checks.
 
-import { checkArgument, type Rule, type Rules, readOptions } from '../../arguments/read-options.ts'
-import { BOOLEAN, DIRECTORY, FUNCTION, listOf, OBJECT, oneOf, optional, UNLOCK_KEYS } from '../../arguments/rules.ts'
+import { checkArgument, type Rule, type Rules, readOptions } from '@leastwise/base/arguments/read-options.ts'
+import {
+  BOOLEAN,
+  DIRECTORY,
+  FUNCTION,
+  listOf,
+  OBJECT,
+  oneOf,
+  optional,
+  UNLOCK_KEYS,
+} from '@leastwise/base/arguments/rules.ts'
 import type { Store } from '../stores/store.ts'
 
 /** The options of `moveBlocks`. */

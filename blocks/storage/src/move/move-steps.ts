@@ -19,8 +19,8 @@
 
 import { randomUUID } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { inSlices } from '../block/in-slices.ts'
-import { emitWarning } from '../warning.ts'
+import { inSlices } from '@leastwise/base/node/in-slices.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { type MoveErrorClass, moveError, notArrivedError, reopenedError } from './move-errors.ts'
 import type { Side } from './side.ts'
 

@@ -10,7 +10,7 @@
 // - `written`: this run has filled the last target, but may not have read it back yet.
 
 import { stat } from 'node:fs/promises'
-import { errorCodeOf } from '../../errors/coded-errors.ts'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
 import { openBlock } from '../block/open-block.ts'
 import { type MoveErrorClass, moveError, withSideName } from './move-errors.ts'
 import { type MovableBlock, type MoveBlocksOptions, readMoveOptions } from './move-options.ts'

@@ -6,11 +6,11 @@
 
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { replaceAtomically, syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
 import type { Block } from '../block/open-block.ts'
-import { encodeMarker, markerIn } from '../block-state/move-marker.ts'
-import { createHeader, decodeStateFile, encodeStateFile, NEWEST_VERSIONS } from '../block-state/state-file-codec.ts'
-import { readIfPresent } from '../block-state/state-file-io.ts'
-import { replaceAtomically, syncDirectory } from '../directory/replace-atomically.ts'
+import { encodeMarker, markerIn } from '../state/move-marker.ts'
+import { createHeader, decodeStateFile, encodeStateFile, NEWEST_VERSIONS } from '../state/state-file-codec.ts'
+import { readIfPresent } from '../state/state-file-io.ts'
 import type { Side } from './side.ts'
 
 // Limit: events of one block that `moveBlocks` takes from or to a directory. Beyond it: `STATE_TOO_LARGE`.

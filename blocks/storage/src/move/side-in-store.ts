@@ -7,14 +7,14 @@
 // A fence takes the next index with a record that changes nothing, so that a delayed write for that index fails.
 
 import { isDeepStrictEqual } from 'node:util'
-import { inSlices } from '../block/in-slices.ts'
+import { inSlices } from '@leastwise/base/node/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
-import { callStore } from '../block-state/call-store.ts'
-import { encodeMarker, markerIn } from '../block-state/move-marker.ts'
-import { ALWAYS_IN_PARTS, inPartsOnceTooLarge } from '../block-state/part-format.ts'
-import { type PartedStore, storeInParts } from '../block-state/record-parts.ts'
-import { damaged } from '../block-state/state-file-codec.ts'
-import { isSnapshot, openRecord, type Position, sealEvents, sealSnapshot } from '../block-state/store-records.ts'
+import { callStore } from '../state/call-store.ts'
+import { encodeMarker, markerIn } from '../state/move-marker.ts'
+import { ALWAYS_IN_PARTS, inPartsOnceTooLarge } from '../state/part-format.ts'
+import { type PartedStore, storeInParts } from '../state/record-parts.ts'
+import { damaged } from '../state/state-file-codec.ts'
+import { isSnapshot, openRecord, type Position, sealEvents, sealSnapshot } from '../state/store-records.ts'
 import type { Store, StoredRecord } from '../stores/store.ts'
 import type { Side } from './side.ts'
 

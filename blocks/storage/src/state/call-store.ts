@@ -1,10 +1,10 @@
 // The boundary to the application's store. Each call gets a time limit and a check of its result, so a faulty database
 // gives `STORE_FAILED`, and never a hang. No error quotes a record that holds an unprotected key.
 
-import type { SerialQueue } from '../../async/serial-queue.ts'
-import { reasonOfStoreFailure, withoutQuery } from '../../errors/failure-reason.ts'
-import { isBytes } from '../../realms.ts'
+import type { SerialQueue } from '@leastwise/base/async/serial-queue.ts'
+import { isBytes } from '@leastwise/base/realms.ts'
 import type { Block } from '../block/open-block.ts'
+import { reasonOfStoreFailure, withoutQuery } from '../stores/failure-reason.ts'
 import { DEFAULT_POLL_MS, pollMsOf } from '../stores/poll-interval.ts'
 import type { Store, StoredRecord } from '../stores/store.ts'
 import { outsideCallersContext } from './store-context.ts'

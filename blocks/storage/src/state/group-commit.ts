@@ -7,12 +7,12 @@
 // A call that arrives during a turn waits for the next one, because the read of the running turn may miss a change that
 // its caller already knows of. This file does not store anything. The option `write` does, for a file or for a store.
 
-import { keepLoadingContext } from '../../async/keep-context.ts'
-import type { SerialQueue } from '../../async/serial-queue.ts'
-import { bindContext } from '../bind-context.ts'
+import { keepLoadingContext } from '@leastwise/base/async/keep-context.ts'
+import type { SerialQueue } from '@leastwise/base/async/serial-queue.ts'
+import { bindContext } from '@leastwise/base/node/bind-context.ts'
+import { withCallerStack } from '@leastwise/base/node/caller-stack.ts'
+import { nextTurn as letEventLoopRun } from '@leastwise/base/node/pauses.ts'
 import type { Block } from '../block/open-block.ts'
-import { withCallerStack } from '../caller-stack.ts'
-import { nextTurn as letEventLoopRun } from '../pauses.ts'
 import {
   type Call,
   type CallRequest,

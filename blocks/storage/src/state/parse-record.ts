@@ -1,7 +1,7 @@
 // Parses the JSON of a record. A large one is parsed event by event, because it would block the event loop, and can be
 // longer than the longest string. The record is authenticated first, so the text is always one that we have written.
 
-import { inSlices } from '../block/in-slices.ts'
+import { inSlices } from '@leastwise/base/node/in-slices.ts'
 
 const MAX_WHOLE_BYTES = 8 * 1024 * 1024
 

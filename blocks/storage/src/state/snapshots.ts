@@ -1,10 +1,10 @@
 // A snapshot is a list of events that rebuilds the whole state of a block, so that older records can be dropped. These
 // steps are the same for a file and a store. A large or failed routine snapshot causes a warning, and no refusal.
 
-import { asError } from '../../errors/coded-errors.ts'
-import { inSlices } from '../block/in-slices.ts'
+import { asError } from '@leastwise/base/errors/coded-errors.ts'
+import { inSlices } from '@leastwise/base/node/in-slices.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import type { Block } from '../block/open-block.ts'
-import { emitWarning } from '../warning.ts'
 import type { SnapshotItem, StateRules } from './state-types.ts'
 
 /** The whole state is written again when the later records have its size, and this many bytes more. */

@@ -2,11 +2,11 @@
 // a changed, reordered or foreign line is refused. Only an incomplete last line is ignored, because a crash leaves one.
 
 import { randomBytes } from 'node:crypto'
-import { errorCodeOf } from '../../errors/coded-errors.ts'
-import type { KeyWrapper } from '../../ports.ts'
-import { CONVERTED_OR_DAMAGED } from '../../text/typed-text.ts'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
+import { inSlices, offsetsIn } from '@leastwise/base/node/in-slices.ts'
+import type { KeyWrapper } from '@leastwise/base/ports.ts'
+import { CONVERTED_OR_DAMAGED } from '@leastwise/base/text/typed-text.ts'
 import { BOX_KEY_BYTES, openInSlices, sealBox, sealList } from '../block/aes-box.ts'
-import { inSlices, offsetsIn } from '../block/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
 import { MARKER_PROBLEMS, markerIn } from './move-marker.ts'
 import { parseRecord } from './parse-record.ts'

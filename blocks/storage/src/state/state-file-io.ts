@@ -3,11 +3,11 @@
 
 import { closeSync, constants, openSync, writeFile } from 'node:fs'
 import { open } from 'node:fs/promises'
-import { errorCodeOf } from '../../errors/coded-errors.ts'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
+import { DURABLE_WRITES_FLAG, hasModeBits, syncDescriptor, syncFile } from '@leastwise/base/node/platform.ts'
+import { replaceAtomically } from '@leastwise/base/node/replace-atomically.ts'
 import type { Block } from '../block/open-block.ts'
 import { isDiskFullError } from '../directory/data-directory.ts'
-import { replaceAtomically } from '../directory/replace-atomically.ts'
-import { DURABLE_WRITES_FLAG, hasModeBits, syncDescriptor, syncFile } from '../platform.ts'
 
 /** Reads a state file, or returns null if it is missing. */
 export async function readIfPresent({ name, Refusal }: Block, path: string): Promise<Buffer | null> {

@@ -10,12 +10,12 @@
 //   the next process through the lock of the directory, and a crash sets it too.
 
 import { rm, stat } from 'node:fs/promises'
-import { createNotifier, type Notifier } from '../../async/notifier.ts'
-import { isRefusedWrite } from '../../errors/failure-reason.ts'
-import type { KeyWrapper } from '../../ports.ts'
+import { createNotifier, type Notifier } from '@leastwise/base/async/notifier.ts'
+import { replaceAtomically, systemFileSteps } from '@leastwise/base/node/replace-atomically.ts'
+import type { KeyWrapper } from '@leastwise/base/ports.ts'
 import type { Block } from '../block/open-block.ts'
 import { isDiskFullError } from '../directory/data-directory.ts'
-import { replaceAtomically, systemFileSteps } from '../directory/replace-atomically.ts'
+import { isRefusedWrite } from '../stores/failure-reason.ts'
 import { createCommitQueue, createRewriteQueue, type Group, type GroupResult } from './group-commit.ts'
 import {
   bytesUntilRetry,

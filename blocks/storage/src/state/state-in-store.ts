@@ -16,7 +16,7 @@
 // A call waits in `group-commit.ts`. Then `store-commit.ts` appends its events, or `store-rewrite.ts` replaces all
 // records. Both use `store-reader.ts` and `store-writer.ts`, below which `record-parts.ts` splits large records.
 
-import type { SerialQueue } from '../../async/serial-queue.ts'
+import type { SerialQueue } from '@leastwise/base/async/serial-queue.ts'
 import type { Block } from '../block/open-block.ts'
 import type { Store } from '../stores/store.ts'
 import { callStore, type StoreCalls } from './call-store.ts'

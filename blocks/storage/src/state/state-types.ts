@@ -1,7 +1,7 @@
 // The interface of a block's stored state. `state-file.ts` implements it for a directory, and `state-in-store.ts` for
 // an application's store.
 
-import type { KeyWrapper } from '../../ports.ts'
+import type { KeyWrapper } from '@leastwise/base/ports.ts'
 
 /** The JSON of one or more events, with commas between them. It is encrypted in place, so never give cached bytes. */
 type EncodedEvents = Buffer

@@ -2,8 +2,8 @@
 // then undo an acknowledged write. So no call of a store runs in the context of the request that has caused it.
 
 import { hash } from 'node:crypto'
-import { keepAsyncContext, keepLoadingContext } from '../../async/keep-context.ts'
-import { isBytes } from '../../realms.ts'
+import { keepAsyncContext, keepLoadingContext } from '@leastwise/base/async/keep-context.ts'
+import { isBytes } from '@leastwise/base/realms.ts'
 import type { Store, StoredRecord } from '../stores/store.ts'
 
 /** An ORM refuses a query in an ended transaction at once. A slower failure is one of the database. */

@@ -5,10 +5,10 @@
 // A wrapper stands for one unlock key, and encrypts with it. A record's tag is its authentication code, which also
 // identifies that record.
 
-import { createNotifier, type Notifier } from '../../async/notifier.ts'
-import { errorCodeOf } from '../../errors/coded-errors.ts'
-import type { KeyWrapper } from '../../ports.ts'
-import { inSlices } from '../block/in-slices.ts'
+import { createNotifier, type Notifier } from '@leastwise/base/async/notifier.ts'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
+import { inSlices } from '@leastwise/base/node/in-slices.ts'
+import type { KeyWrapper } from '@leastwise/base/ports.ts'
 import type { Block } from '../block/open-block.ts'
 import type { StoredRecord } from '../stores/store.ts'
 import type { BlockStore } from './call-store.ts'

@@ -2,7 +2,7 @@
 // also to the tag before it. So the database cannot change or reorder records, or drop one from the middle, unnoticed.
 
 import { randomUUID } from 'node:crypto'
-import type { KeyWrapper } from '../../ports.ts'
+import type { KeyWrapper } from '@leastwise/base/ports.ts'
 import { openInSlices, sealBox, sealList } from '../block/aes-box.ts'
 import type { Block } from '../block/open-block.ts'
 import type { StoredRecord } from '../stores/store.ts'

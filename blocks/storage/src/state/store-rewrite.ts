@@ -2,8 +2,8 @@
 // secret, or open with a former unlock key. Unlike a routine snapshot, a rewrite is repeated until it wins its race.
 // Each attempt takes a turn of its own, so that the other calls of this process pass in between.
 
-import type { KeyWrapper } from '../../ports.ts'
-import { bindContext } from '../bind-context.ts'
+import { bindContext } from '@leastwise/base/node/bind-context.ts'
+import type { KeyWrapper } from '@leastwise/base/ports.ts'
 import { keyChangeEvent } from '../block/block-events.ts'
 import { createRewriteQueue, type Group, type GroupResult, type QueueOptions } from './group-commit.ts'
 import { warnOfSnapshot } from './snapshots.ts'

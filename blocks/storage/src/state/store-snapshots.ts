@@ -1,7 +1,7 @@
 // Writes a snapshot to a store, and then deletes the records before it. A snapshot is one record with the whole state.
 // A routine snapshot only saves room, and follows a commit once the records have grown enough.
 
-import type { KeyWrapper } from '../../ports.ts'
+import type { KeyWrapper } from '@leastwise/base/ports.ts'
 import { bytesUntilRetry, listSnapshot, stateOfSnapshot, warnOfSnapshot } from './snapshots.ts'
 import { lastPositionOf } from './store-reader.ts'
 import { type Position, sealSnapshot } from './store-records.ts'

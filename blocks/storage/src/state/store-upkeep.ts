@@ -1,9 +1,9 @@
 // The housekeeping of a block in a store: it polls for the changes of other processes, repeats a failed trim, and
 // pauses a busy writer so that the others get a turn.
 
-import { onAbort } from '../../async/signals.ts'
+import { onAbort } from '@leastwise/base/async/signals.ts'
+import { pause } from '@leastwise/base/node/pauses.ts'
 import type { Block } from '../block/open-block.ts'
-import { pause } from '../pauses.ts'
 import type { BlockStore } from './call-store.ts'
 import { ReadBackError } from './verified-trim.ts'
 

@@ -6,8 +6,8 @@
 // - A claim asks other processes to wait, so that a slow write does not lose each race for an index.
 // - A fence takes the index of a failed write, so that this write cannot arrive later.
 
+import { pause } from '@leastwise/base/node/pauses.ts'
 import type { Block } from '../block/open-block.ts'
-import { pause } from '../pauses.ts'
 import type { PartedStore } from './record-parts.ts'
 import { type LastRecord, lastPositionOf, type StoreReader } from './store-reader.ts'
 import { type SealedRecord, sealEvents, tagOf, tagOfTrimmed } from './store-records.ts'

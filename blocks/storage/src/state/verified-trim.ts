@@ -2,7 +2,7 @@
 // older records are then the only whole state. So a trim, which deletes them, first reads back their replacement.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { reasonOfStoreFailure } from '../../errors/failure-reason.ts'
+import { reasonOfStoreFailure } from '../stores/failure-reason.ts'
 import type { StoredRecord } from '../stores/store.ts'
 import { digestOf, recordsIn, type StoreMethods } from './store-context.ts'
 

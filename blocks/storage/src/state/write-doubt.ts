@@ -5,9 +5,9 @@
 // A store numbers its records, and takes only one record for each number, the index. So a failed change is in doubt
 // until some record has its index.
 
-import { isRefusedWrite } from '../../errors/failure-reason.ts'
-import { bindContext } from '../bind-context.ts'
+import { bindContext } from '@leastwise/base/node/bind-context.ts'
 import type { Emit } from '../block/block-events.ts'
+import { isRefusedWrite } from '../stores/failure-reason.ts'
 import type { StoreReader } from './store-reader.ts'
 
 /** Tracks a failed change that the database may still store, such as one that has timed out. */

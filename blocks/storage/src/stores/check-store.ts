@@ -2,8 +2,8 @@
 // the contract.
 
 import { randomBytes } from 'node:crypto'
-import { equalBytes } from '../../encoding/bytes.ts'
-import { isBytes } from '../../realms.ts'
+import { equalBytes } from '@leastwise/base/encoding/bytes.ts'
+import { isBytes } from '@leastwise/base/realms.ts'
 import type { Store } from './store.ts'
 
 /** No record of a manager or a journal is larger. */

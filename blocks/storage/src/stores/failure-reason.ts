@@ -1,4 +1,4 @@
-import { errorCodeOf } from './coded-errors.ts'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
 
 /** The limit for each of the two messages in a reason. */
 const MAX_MESSAGE_CHARS = 200

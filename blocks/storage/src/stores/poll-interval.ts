@@ -1,6 +1,6 @@
 // How often a block reads its store for the changes of other processes.
 
-import { emitWarning } from '../warning.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import type { Store } from './store.ts'
 
 /** The pause between two reads for the changes of other processes, unless the store has `pollMs`. */

@@ -1,5 +1,5 @@
 // These functions only check their arguments. The code of the stores is loaded by the first call of a store.
-import { copyBytes } from '../../copies/copy-argument.ts'
+import { copyBytes } from '@leastwise/base/copies/copy-argument.ts'
 import {
   hasMethod,
   isSequelizeInMemory,

@@ -1,6 +1,6 @@
 // Wraps a ready-made store, so that it asks its database server for settings that could lose or hide records.
 
-import { emitWarning } from '../warning.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import type { ReadyStore } from './store-options.ts'
 
 /** What a server tells about itself. Each text ends with a remedy. */

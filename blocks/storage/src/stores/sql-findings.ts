@@ -5,7 +5,7 @@
 // `hiding` if a read can lack stored records.
 
 import { statfs } from 'node:fs/promises'
-import { emitWarning } from '../warning.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { hasReason, reasonOf } from './database-errors.ts'
 import { type Findings, IS_REPLICA, warnNotDurable } from './server-checks.ts'
 import { type RunStatement, rowsOf } from './sql-libraries.ts'

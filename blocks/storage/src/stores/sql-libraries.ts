@@ -1,7 +1,7 @@
 // An application gives an SQL store the handle of its own library, such as `pg`, `mysql2`, Knex, Sequelize or TypeORM.
 // This file turns each handle into one function that runs a statement, and reads the different forms of their results.
 
-import { emitWarning } from '../warning.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import type { SqlDatabase } from './database-handles.ts'
 import type { Statement } from './sql-statements.ts'
 import { openSqliteFile, runOnConnection, type SqliteConnection } from './sqlite-connection.ts'

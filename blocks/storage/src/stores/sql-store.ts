@@ -2,7 +2,7 @@
 // files.
 
 import { types } from 'node:util'
-import { nextTurn } from '../pauses.ts'
+import { nextTurn } from '@leastwise/base/node/pauses.ts'
 import { reasonOf } from './database-errors.ts'
 import type { SqlDatabase } from './database-handles.ts'
 import { withServerChecks } from './server-checks.ts'

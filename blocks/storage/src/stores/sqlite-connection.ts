@@ -3,8 +3,8 @@
 
 import { chmodSync, existsSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { findTypingMistake } from '../directory/replaced-places.ts'
-import { emitWarning } from '../warning.ts'
 import { hasReason } from './database-errors.ts'
 import { query, type Statement } from './sql-statements.ts'
 

@@ -1,7 +1,7 @@
 // The options of the ready-made stores, and their checks.
 
-import { type Rule, readOptions } from '../../arguments/read-options.ts'
-import { BOOLEAN, optional, POSITIVE_WHOLE_NUMBER, textRule } from '../../arguments/rules.ts'
+import { type Rule, readOptions } from '@leastwise/base/arguments/read-options.ts'
+import { BOOLEAN, optional, POSITIVE_WHOLE_NUMBER, textRule } from '@leastwise/base/arguments/rules.ts'
 import type { Store } from './store.ts'
 
 /**

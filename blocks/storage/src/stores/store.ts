@@ -1,7 +1,7 @@
 // The contract of a `Store`, in which an application's database keeps the state of a block, and a store in memory for
 // tests.
 
-import { copyBytes } from '../../copies/copy-argument.ts'
+import { copyBytes } from '@leastwise/base/copies/copy-argument.ts'
 
 /** A record of a {@link Store}, with its position. */
 export interface StoredRecord {

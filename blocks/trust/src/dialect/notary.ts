@@ -1,5 +1,5 @@
 import { formatHex } from '@leastwise/base'
-import type { Digest } from '@leastwise/identity/internal'
+import type { Digest } from '@leastwise/identity/ports.ts'
 import { TrustError } from '../errors.ts'
 import { canonicalJson } from '../json/canonical-json.ts'
 import { countIn, decodeBase64, isObject, listIn, namesIn, objectIn, textIn } from '../json/fields.ts'

@@ -6,7 +6,7 @@
 // target is one entry in a role's list, such as signed work.
 
 import { formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { TrustError } from '../errors.ts'
 import { canonicalJson } from '../json/canonical-json.ts'
 import type { JsonObject } from '../json/json.ts'

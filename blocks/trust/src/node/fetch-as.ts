@@ -5,7 +5,7 @@
 
 import { isIP } from 'node:net'
 import { unescape } from 'node:querystring'
-import { type HttpRequestOptions, type HttpResponse, sendHttpRequest } from '@leastwise/base/node'
+import { type HttpRequestOptions, type HttpResponse, sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
 import { TrustError } from '../errors.ts'
 import { AnswerError } from '../failure-cause.ts'
 import { type Answer, followRedirects, isSuccess, type Send } from './follow-redirects.ts'

@@ -1,11 +1,11 @@
 import { hash } from 'node:crypto'
 import { dirname } from 'node:path'
+import { syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
 import {
   repeatWhileDisturbed,
   type SharedFileOutcome,
-  syncDirectory,
   tryToReplaceSharedFile,
-} from '@leastwise/base/node'
+} from '@leastwise/base/node/replace-shared-file.ts'
 import { TrustError } from '../errors.ts'
 import { formatCause } from '../failure-cause.ts'
 import type { TrustMemory } from '../ports.ts'

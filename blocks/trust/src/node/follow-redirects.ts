@@ -1,4 +1,4 @@
-import type { HttpRequestOptions, HttpResponse, sendHttpRequest } from '@leastwise/base/node'
+import type { HttpRequestOptions, HttpResponse, sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
 import { AnswerError } from '../failure-cause.ts'
 
 /** Sends one request, and follows no redirect. */

@@ -3,7 +3,7 @@
 // same version of a file.
 
 import { formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { bodyOf, nameOf, type Publication } from './publication.ts'
 
 // Two operators can give different files the same version. So a higher version alone does not show that a file contains

@@ -18,7 +18,7 @@ import {
   type Rules,
   readOptions,
 } from '@leastwise/base'
-import { followRenewals } from '@leastwise/base/node'
+import { followRenewals } from '@leastwise/mtls/follow-renewals.ts'
 import { POLICY_NAME } from '../admit/policy.ts'
 import { TrustError } from '../errors.ts'
 import { MAX_ROOT_BYTES } from '../limits.ts'

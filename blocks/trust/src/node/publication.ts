@@ -5,7 +5,7 @@
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { tufDialect } from '../dialect/tuf.ts'
 import { countIn, objectIn } from '../json/fields.ts'
 import type { JsonObject } from '../json/json.ts'

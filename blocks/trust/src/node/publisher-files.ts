@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { replaceAtomically, systemFileSteps } from '@leastwise/base/node'
+import { replaceAtomically, systemFileSteps } from '@leastwise/base/node/replace-atomically.ts'
 import { TrustError } from '../errors.ts'
 import { formatCause } from '../failure-cause.ts'
 

@@ -2,7 +2,8 @@
 // Otherwise both build on the same publication, and the later one undoes the other's change, which may be a revocation.
 
 import { errorCodeOf } from '@leastwise/base'
-import { holdDirectory, retryUntilDirectoryFree } from '@leastwise/base/node'
+import { holdDirectory } from '@leastwise/storage/directory/hold-directory.ts'
+import { retryUntilDirectoryFree } from '@leastwise/storage/directory/wait-for-directory.ts'
 import { TrustError } from '../errors.ts'
 
 const MAX_WAIT_MS = 60_000

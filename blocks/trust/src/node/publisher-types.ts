@@ -1,6 +1,6 @@
 // The public types of `createPublisher` and `openPublisher`.
 
-import type { KeyWrapper, Signer } from '@leastwise/identity/internal'
+import type { KeyWrapper, Signer } from '@leastwise/identity/ports.ts'
 import type { Policy } from '../admit/policy.ts'
 import type { ZoneFacts } from '../sealed/sealed-targets.ts'
 import type { DraftFacts, RoleFacts } from './edition.ts'

@@ -11,7 +11,7 @@
 
 import { join } from 'node:path'
 import { ANYTHING, formatHex, listOf as listRule, optional, type Rules, readOptions, STRING } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { POLICY_NAME, type Policy } from '../admit/policy.ts'
 import { TrustError, type TrustErrorCode } from '../errors.ts'
 import { objectIn } from '../json/fields.ts'

@@ -4,7 +4,7 @@
 // owner delegates to a role by naming its keys, and the tags that it covers.
 
 import { copyArgument, FUNCTION, having, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
-import type { Signer } from '@leastwise/identity/internal'
+import type { Signer } from '@leastwise/identity/ports.ts'
 import { TrustError } from '../errors.ts'
 import { AnswerError, formatCause } from '../failure-cause.ts'
 import { canonicalJson, writeJson } from '../json/canonical-json.ts'

@@ -2,14 +2,10 @@
 
 import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
 import { join } from 'node:path'
-import { type KeyWrapper, type Signer, verifyingSigner } from '@leastwise/identity/internal'
-import {
-  createNodeKey,
-  exportPrivateKey,
-  openKeyFile,
-  openSigner,
-  systemVerifier,
-} from '@leastwise/identity/node/internal'
+import { verifyingSigner } from '@leastwise/identity/issuing/signer-check.ts'
+import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import type { KeyWrapper, Signer } from '@leastwise/identity/ports.ts'
+import { openKeyFile } from '@leastwise/mtls/key-file/key-file.ts'
 import { TrustError } from '../errors.ts'
 import { canonicalJson } from '../json/canonical-json.ts'
 import { jsonOf } from '../json/json-of.ts'

@@ -1,5 +1,5 @@
 import { optional, type Rules, readOptions, STRING } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import type { MetadataSource } from '../ports.ts'
 import { TRUST_PARTS, type TrustParts } from '../verify/trust.ts'
 import { fileMemory } from './file-memory.ts'

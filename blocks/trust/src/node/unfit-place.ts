@@ -1,4 +1,4 @@
-import { describeUnfitPlace } from '@leastwise/base/node'
+import { describeUnfitPlace } from '@leastwise/storage/directory/replaced-places.ts'
 import { TrustError } from '../errors.ts'
 
 /** Call it before a directory for keys or seen metadata is created, with the path as the application has given it. */

@@ -27,7 +27,7 @@ import {
   STRING,
   STRING_OR_BYTES,
 } from '@leastwise/base'
-import { waitAtMost } from '@leastwise/base/node'
+import { waitAtMost } from '@leastwise/base/node/clock.ts'
 import { admit, type Denial, type Verdict } from '../admit/admit.ts'
 import { TrustError } from '../errors.ts'
 import { checkInstant, type Repository } from '../verify/repository.ts'

@@ -10,7 +10,7 @@ import {
   readOptions,
   toNumber,
 } from '@leastwise/base'
-import type { Digest } from '@leastwise/identity/internal'
+import type { Digest } from '@leastwise/identity/ports.ts'
 import { notaryDialect } from '../dialect/notary.ts'
 import { tufDialect } from '../dialect/tuf.ts'
 import { TrustError } from '../errors.ts'

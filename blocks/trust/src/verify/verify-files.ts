@@ -1,5 +1,5 @@
 import { formatHex } from '@leastwise/base'
-import type { Digest } from '@leastwise/identity/internal'
+import type { Digest } from '@leastwise/identity/ports.ts'
 import { TrustError, type TrustErrorCode } from '../errors.ts'
 import { MAX_DELEGATIONS, MAX_SNAPSHOT_BYTES, MAX_TARGETS_BYTES, MAX_TIMESTAMP_BYTES } from '../limits.ts'
 import type { Delegation, Dialect, FileFacts, Metadata, Root, Signers, Snapshot, Targets } from '../metadata.ts'

@@ -5,7 +5,7 @@
 
 import { statSync } from 'node:fs'
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
-import { unavailable } from '../system-error.ts'
+import { unavailable } from '@leastwise/secrets/node/system-error.ts'
 import { closedViewScript, EMPTY_FILE, SYSTEM_DIRECTORIES, VIEW_ROOT } from './closed-view-script.ts'
 import { MADE } from './isolation-script.ts'
 import { isWithin, locate } from './paths.ts'

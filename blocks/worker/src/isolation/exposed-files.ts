@@ -6,7 +6,8 @@
 
 import { accessSync, constants, readdirSync, realpathSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { emitWarning, openDirectories } from '@leastwise/base/node'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { openDirectories } from '@leastwise/storage/directory/open-directories.ts'
 import { SYSTEM_DIRECTORIES } from './closed-view-script.ts'
 import type { IsolationRequest } from './isolation-request.ts'
 import { SIDE_SUFFIXES } from './isolation-script.ts'

@@ -7,8 +7,8 @@
 import type { StdioOptions } from 'node:child_process'
 import { accessSync, closeSync, constants, existsSync, openSync, readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { unavailable } from '../system-error.ts'
-import { findProgram, lacksOption } from '../system-programs.ts'
+import { unavailable } from '@leastwise/secrets/node/system-error.ts'
+import { findProgram, lacksOption } from '../system/system-programs.ts'
 import type { IsolationPlan } from './isolation-request.ts'
 import { carried, launchScript } from './isolation-script.ts'
 

@@ -1,6 +1,6 @@
 // The input and the result of `planIsolation`.
 
-import { CURRENT_SET } from '../tmpfs/task-sets.ts'
+import { CURRENT_SET } from '@leastwise/secrets/node/tmpfs/task-sets.ts'
 import type { IsolationLevel } from './isolation-capabilities.ts'
 
 /** Describes a task to start, and how to isolate it. It is the input of {@link planIsolation}. */

@@ -4,7 +4,7 @@
 // A program with the worker's user and the option `share` gets the closed view. Any other gets the open view.
 
 import { join, resolve } from 'node:path'
-import { unavailable } from '../system-error.ts'
+import { unavailable } from '@leastwise/secrets/node/system-error.ts'
 import { closedView } from './closed-view.ts'
 import { CLOSED_HOME } from './closed-view-script.ts'
 import type { IsolationCapabilities, IsolationProgram } from './isolation-capabilities.ts'

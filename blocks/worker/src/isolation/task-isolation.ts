@@ -3,9 +3,9 @@
 
 import { isAbsolute, join, resolve } from 'node:path'
 import { ANYTHING, BOOLEAN, OBJECT, optional, type Rules, readOptions, STRING, withoutPrototype } from '@leastwise/base'
-import { checkUser } from '../../reference.ts'
-import { WORDS } from '../program-rules.ts'
-import { unavailable } from '../system-error.ts'
+import { WORDS } from '@leastwise/secrets/node/program-rules.ts'
+import { unavailable } from '@leastwise/secrets/node/system-error.ts'
+import { checkUser } from '@leastwise/secrets/reference.ts'
 import type { IsolationCapabilities, IsolationLevel } from './isolation-capabilities.ts'
 import { type IsolationPlan, type IsolationRequest, withSecretsVariable } from './isolation-request.ts'
 import { CARRIER } from './isolation-script.ts'

@@ -2,7 +2,7 @@
 
 import { randomInt } from 'node:crypto'
 import { toNumber } from '@leastwise/base'
-import { unavailable } from '../system-error.ts'
+import { unavailable } from '@leastwise/secrets/node/system-error.ts'
 
 /** A range of `count` numbers, starting at `first`, that tasks get as their user id and group id. */
 export interface UserRange {

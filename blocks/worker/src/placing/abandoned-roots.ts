@@ -5,9 +5,9 @@ import { lchownSync, lstatSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { asError } from '@leastwise/base'
-import { acquireSocketLock } from '@leastwise/base/node'
-import { tmpfsCandidates } from './choose-tmpfs.ts'
-import { openTmpfsMount, type TmpfsMount } from './tmpfs-mount.ts'
+import { tmpfsCandidates } from '@leastwise/secrets/node/tmpfs/choose-tmpfs.ts'
+import { openTmpfsMount, type TmpfsMount } from '@leastwise/secrets/node/tmpfs/tmpfs-mount.ts'
+import { acquireSocketLock } from '@leastwise/storage/directory/socket-lock.ts'
 
 /** Matches the default names of delivery roots. A delivery root is the directory that holds a worker's secret files. */
 const DELIVERY_ROOT_NAME_PATTERN = /^leastwise-[\w.-]+$/

@@ -3,7 +3,7 @@
 import { readdirSync } from 'node:fs'
 import { constants } from 'node:os'
 import { basename } from 'node:path'
-import { handlesSignal, ignoresSignal, parseProcessorTicks } from '../../linux/proc-text.ts'
+import { handlesSignal, ignoresSignal, parseProcessorTicks } from '@leastwise/secrets/linux/proc-text.ts'
 import type { IsolationLevel } from '../isolation/isolation-capabilities.ts'
 import { RESET_SIGNALS } from '../isolation/isolation-script.ts'
 import { childrenOf, type Processes } from './task-processes.ts'

@@ -3,9 +3,9 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { createBackoff } from '@leastwise/base'
-import { parseProcessStat, parseProcessUsers } from '../../linux/proc-text.ts'
+import { parseProcessStat, parseProcessUsers } from '@leastwise/secrets/linux/proc-text.ts'
+import { systemCode } from '@leastwise/secrets/node/system-error.ts'
 import { isDrawn } from '../isolation/task-user.ts'
-import { systemCode } from '../system-error.ts'
 
 const LONGEST_PAUSE_MS = 100
 

@@ -5,7 +5,7 @@
 // one, and `terminateSiblings` chooses the order among the children of one parent.
 
 import { constants, lstatSync, readlinkSync } from 'node:fs'
-import { parseExitCode, parseProcessStat, showsExitCode } from '../../linux/proc-text.ts'
+import { parseExitCode, parseProcessStat, showsExitCode } from '@leastwise/secrets/linux/proc-text.ts'
 import { flatten, programsOf, type TaskProcess, type TaskRoot } from './process-tree.ts'
 import { childrenOf, type Processes, sendSignal, startOf, until } from './task-processes.ts'
 

@@ -4,7 +4,7 @@
 // that a user id is from the range that only tasks use.
 
 import { isDrawn } from '../isolation/task-user.ts'
-import { findProgram } from '../system-programs.ts'
+import { findProgram } from '../system/system-programs.ts'
 import { type LatestEnd, startKeeper, watchFunctions } from './process-watch.ts'
 import { endProcessesOf, systemProcesses } from './task-processes.ts'
 

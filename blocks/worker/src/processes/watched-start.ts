@@ -6,9 +6,9 @@
 // child of `unshare` gets no parent-death signal. The last wrapper then dies of SIGPIPE, before it starts the program.
 
 import type { ChildProcess, StdioOptions } from 'node:child_process'
-import { isSupervisorStop } from '../../linux/supervisor-stop.ts'
 import type { IsolationPlan } from '../isolation/isolation-request.ts'
 import { READY } from '../isolation/isolation-script.ts'
+import { isSupervisorStop } from '../system/supervisor-stop.ts'
 import { listStreams } from './start-gate.ts'
 import { type RunningTask, startTaskUntil } from './start-task.ts'
 

@@ -4,8 +4,8 @@
 // `put` must count, even if a wrong clock or a dishonest server has made the held version far too high. So the hold
 // gets local numbers: one falls when the server's version falls, and exceeds all others when that version rises again.
 
-import type { AssignmentSet } from '../../assignments/assignment-set.ts'
-import type { SentTask } from '../protocol/answer.ts'
+import type { AssignmentSet } from '@leastwise/secrets/assignments/assignment-set.ts'
+import type { SentTask } from '@leastwise/secrets/wire/answer.ts'
 
 /** It leaves room for lower numbers. No server's version goes into a local one, so these cannot overflow. */
 const FIRST_LOCAL_VERSION = 2 ** 32

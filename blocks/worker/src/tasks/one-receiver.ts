@@ -1,6 +1,6 @@
 // Lets only one `receiveSecrets` run for each identity. Two would both get each grant, and run each task twice.
 
-import { SecretsError } from '../../errors.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import { keyOfIdentity } from './read-identity-link.ts'
 import type { ReceiveOptions } from './receive-options.ts'
 

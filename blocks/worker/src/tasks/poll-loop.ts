@@ -10,8 +10,9 @@
 
 import type { Agent } from 'node:https'
 import { awaitUnlessAborted, type Clock, createBackoff, saysEvicted, timeoutError } from '@leastwise/base'
-import { type IdentityLink, OUTDATED, systemDigest } from '@leastwise/base/node'
-import { type Answer, decodeAnswer } from '../protocol/answer.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { type Answer, decodeAnswer } from '@leastwise/secrets/wire/answer.ts'
+import { type IdentityLink, OUTDATED } from '@leastwise/storage/block/block-links.ts'
 import { type AnswerDeadline, ASK_TIMEOUT_MS, createAnswerDeadline } from './answer-deadline.ts'
 import { createPollPosition, type PollPosition } from './poll-position.ts'
 import { beginQuietPoll, type QuietPoll } from './quiet-poll.ts'

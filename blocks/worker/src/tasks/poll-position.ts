@@ -12,7 +12,7 @@
 // - `held` can get only the later entries. The worker sends it only if it has accepted the list.
 
 import { type Clock, readMonotonic } from '@leastwise/base'
-import type { Answer } from '../protocol/answer.ts'
+import type { Answer } from '@leastwise/secrets/wire/answer.ts'
 
 /** A huge tag from one server would make all others refuse each request. */
 const MAX_TAG_LENGTH = 256

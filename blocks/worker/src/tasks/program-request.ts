@@ -20,16 +20,16 @@ import {
   readOptions,
   STRING,
 } from '@leastwise/base'
-import { forFile } from '../../reference.ts'
-import { copyValue, type Secret } from '../../secret.ts'
+import { COMMAND, VARIABLES, WORDS } from '@leastwise/secrets/node/program-rules.ts'
+import { systemCode, unavailable } from '@leastwise/secrets/node/system-error.ts'
+import { forFile } from '@leastwise/secrets/reference.ts'
+import { copyValue, type Secret } from '@leastwise/secrets/secret.ts'
 import { isOpenToOthers, listBlocksToHide } from '../isolation/exposed-files.ts'
 import { checkCommand } from '../isolation/inheritance.ts'
 import type { IsolationCapabilities } from '../isolation/isolation-capabilities.ts'
 import type { IsolationRequest } from '../isolation/isolation-request.ts'
 import { isWithin } from '../isolation/paths.ts'
 import type { SecretsByName } from '../placing/place-secrets.ts'
-import { COMMAND, VARIABLES, WORDS } from '../program-rules.ts'
-import { systemCode, unavailable } from '../system-error.ts'
 import type { StartOptions } from './task-types.ts'
 
 export interface ProgramRequest

@@ -10,9 +10,9 @@ import {
   readOptions,
   WHOLE_NUMBER,
 } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
-import { ABORT_SIGNAL } from '../../delivery/mount-rules.ts'
-import { checkUser } from '../../reference.ts'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { ABORT_SIGNAL } from '@leastwise/secrets/delivery/mount-rules.ts'
+import { checkUser } from '@leastwise/secrets/reference.ts'
 import { PLACE_SECRETS_OPTIONS, type PlaceSecretsOptions } from '../placing/place-secrets.ts'
 import type { ReceivedTask, StartingTask } from './task-types.ts'
 

@@ -1,5 +1,5 @@
 import { asError } from '@leastwise/base'
-import { emitWarning } from '@leastwise/base/node'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 
 /** Brings the errors of a worker to its application. */
 export interface Reporter {

@@ -13,7 +13,7 @@
 // superuser, so `root === undefined` means that the programs get no user of their own.
 
 import { type Clock, createBackoff, createSerialQueue, errorCodeOf } from '@leastwise/base'
-import { SecretsError } from '../../errors.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import { drawTaskUser } from '../isolation/task-user.ts'
 import { type PlacedSecrets, placeInRoot, type SecretsByName } from '../placing/place-secrets.ts'
 import type { ProcessRoot } from '../placing/process-root.ts'

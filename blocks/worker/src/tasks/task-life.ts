@@ -15,10 +15,10 @@
 
 import { ChildProcess } from 'node:child_process'
 import { awaitUnlessAborted } from '@leastwise/base'
-import { pause } from '@leastwise/base/node'
-import { SecretsError } from '../../errors.ts'
-import { SUPERVISOR_LAG_MS } from '../../linux/supervisor-stop.ts'
+import { pause } from '@leastwise/base/node/pauses.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { PlacedSecrets } from '../placing/place-secrets.ts'
+import { SUPERVISOR_LAG_MS } from '../system/supervisor-stop.ts'
 import type { Reporter } from './reporter.ts'
 import { createTaskEnding, type TaskEnding } from './task-ending.ts'
 import { createTaskFiles, type FileRules, type TaskFiles, type WithValues } from './task-files.ts'

@@ -8,7 +8,7 @@ import { TEMPORARY_DIRECTORIES } from '../isolation/temporary-directories.ts'
 import type { TaskUser } from '../isolation/view.ts'
 import { startKeeper } from '../processes/process-watch.ts'
 import { startTaskUntil } from '../processes/start-task.ts'
-import { PROGRAM_DIRECTORIES } from '../system-programs.ts'
+import { PROGRAM_DIRECTORIES } from '../system/system-programs.ts'
 
 const REMOVAL_TIMEOUT_MS = 60_000
 

@@ -3,7 +3,7 @@
 
 import { realpathSync, statSync } from 'node:fs'
 import { hideCredentials } from '@leastwise/base'
-import { emitWarning } from '@leastwise/base/node'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { isOpenToOthers } from '../isolation/exposed-files.ts'
 import type { ProgramRequest } from './program-request.ts'
 

@@ -5,11 +5,11 @@
 // files of tasks, and `restore` creates it again if it was removed. `isRoot` and "under root" mean the superuser.
 
 import { asError, errorCodeOf } from '@leastwise/base'
+import { systemCode, unavailable } from '@leastwise/secrets/node/system-error.ts'
 import { type IsolationCapabilities, NO_ISOLATION_CAPABILITIES } from '../isolation/isolation-capabilities.ts'
 import { describeIsolationRemedy } from '../isolation/isolation-remedy.ts'
 import { holdProcessRoot, type ProcessRoot } from '../placing/process-root.ts'
 import { probeIsolation, probeLevels } from '../processes/probe-isolation.ts'
-import { systemCode, unavailable } from '../system-error.ts'
 
 interface Probed {
   readonly capabilities: IsolationCapabilities

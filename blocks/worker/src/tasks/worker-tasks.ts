@@ -5,11 +5,11 @@
 // keeps its grant, and the polls name it to the server.
 
 import type { Clock } from '@leastwise/base'
-import type { IdentityLink } from '@leastwise/base/node'
-import { SecretsError } from '../../errors.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { unavailable } from '@leastwise/secrets/node/system-error.ts'
+import type { IdentityLink } from '@leastwise/storage/block/block-links.ts'
 import { holdRootFor, type PlaceSecretsOptions, placeInRoot, usesDisk } from '../placing/place-secrets.ts'
 import type { FileRoot } from '../placing/process-root.ts'
-import { unavailable } from '../system-error.ts'
 import { createEndReports } from './ended-tasks.ts'
 import type { Reporter } from './reporter.ts'
 import { createTaskRuns, type TaskRuns } from './task-runs.ts'

@@ -1,5 +1,5 @@
-export { dangerouslyWriteSecretsToDisk } from '@leastwise/base/disk-option'
 export type { RuleJoinOptions } from '@leastwise/peer'
+export { dangerouslyWriteSecretsToDisk } from '@leastwise/worker/system/disk-option.ts'
 export type { Agent } from './api/agent.ts'
 export type { CallerSocket } from './api/dialed/caller-socket.ts'
 export type { DialedAgent, DialedAgentOptions } from './api/dialed/dialed-agent.ts'

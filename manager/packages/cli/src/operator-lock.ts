@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { acquireSocketLock } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
-import { systemFiles } from '@leastwise/identity/node/internal'
+import { systemFiles } from '@leastwise/mtls/key-file/files.ts'
+import { acquireSocketLock } from '@leastwise/storage/directory/socket-lock.ts'
 
 const LOCK_TIMEOUT_MS = 30_000
 const LOCK_POLL_MS = 50

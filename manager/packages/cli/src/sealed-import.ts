@@ -7,7 +7,7 @@ import {
   type SecretImport,
 } from '@leastwise/contract'
 import { readImportedValues } from '@leastwise/manager'
-import { SecretsError } from '@leastwise/secrets/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { Sealer } from '@leastwise/trust/node'
 
 /** The steps of `secret seal`, which an import takes for each variable. */

@@ -15,7 +15,7 @@ import {
 import type { RemoteManager } from '@leastwise/operator'
 import { createRemoteCaller } from '@leastwise/operator/remote-caller'
 import { createSecretRotationCalls, type SecretRotationCalls } from '@leastwise/operator/rotate-secret'
-import { SecretsError } from '@leastwise/secrets/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import { TrustError } from '@leastwise/trust'
 import { openPublisher, type Publisher, type Sealer } from '@leastwise/trust/node'
 import { type ParsedArguments, readListOption } from './flags/command.ts'

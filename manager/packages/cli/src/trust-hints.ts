@@ -1,7 +1,7 @@
 // The messages of `leastwise/trust` name the calls of a publisher, because a user of the SDK has no command line. This
 // file gives the users of the command line the commands for the same remedies.
 
-import { quoteForShell } from '@leastwise/base'
+import { quoteForShell } from '@leastwise/contract/system/quote-for-shell.ts'
 
 /** A call with no argument, or with one string or a list of strings in JSON. */
 const CALL = /\b(call )?publisher\.(\w+)\((\[?(?:"(?:[^"\\\p{Cc}]|\\["\\bfnrt]|\\u[\da-f]{4})*",?)*\]?)\)/gu

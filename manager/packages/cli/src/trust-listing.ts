@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { translateFileSystemError } from '@leastwise/contract'
-import { clearWrapper } from '@leastwise/identity/node/internal'
+import { clearWrapper } from '@leastwise/mtls/key-file/key-file.ts'
 import { openPublisher, type Publisher, type ZoneFacts } from '@leastwise/trust/node'
 
 /** Reads what is signed in a trust directory. That needs no private key, and so no passphrase. */

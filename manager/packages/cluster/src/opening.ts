@@ -8,10 +8,10 @@ import {
   refuseUndefinedOptions,
   validateOptions,
 } from '@leastwise/contract'
+import type { DeciderJournal, JournalOptions, StoreJournalOptions } from '@leastwise/log/journal/journal-types.ts'
 import type { AnyDecider, Deciders, ManagerOptions } from '@leastwise/manager'
 import type { Manager } from '@leastwise/manager/open-manager'
 import type { Restored, RestoreOptions } from '@leastwise/manager/restore'
-import type { DeciderJournal, JournalOptions, StoreJournalOptions } from '@leastwise/raftlog/node/internal'
 import type { Node } from '@leastwise/runner/open-node'
 
 keepLoadingContext()

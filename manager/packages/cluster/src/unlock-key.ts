@@ -1,4 +1,4 @@
-import { generateUnlockKey } from '@leastwise/tokens/node/internal'
+import { generateUnlockKey } from '@leastwise/base/node/unlock-key.ts'
 
 /**
  * Creates an unlock key, as a string. Store the key safely before you use it to lock a manager or a journal. A locked

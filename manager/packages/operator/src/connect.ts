@@ -1,5 +1,5 @@
-import { followRenewals } from '@leastwise/base/node'
 import { checkArgument, copyOpenOptions } from '@leastwise/contract'
+import { followRenewals } from '@leastwise/mtls/follow-renewals.ts'
 import type { ConnectOptions, ManagerClient } from './manager-client.ts'
 
 // Each function loads its code on demand, so a program that uses only `callManager` starts quickly.

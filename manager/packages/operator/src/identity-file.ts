@@ -6,15 +6,15 @@ import {
   readPrivateFile,
   writePrivateFile,
 } from '@leastwise/contract'
-import {
-  type Certificate,
-  createCsr,
-  formatCertificateChain,
-  IdentityError,
-  parseTrustBundle,
-  pemInFile,
-} from '@leastwise/identity/internal'
-import { createNodeKey, exportPrivateKey, type ManagerTrust, type TlsIdentity } from '@leastwise/identity/node/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
+import { pemInFile } from '@leastwise/identity/pem/pem-file.ts'
+import { createCsr } from '@leastwise/identity/request/csr.ts'
+import { formatCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
+import type { ManagerTrust } from '@leastwise/mtls/tls/manager-check.ts'
+import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
 import { readEvictionsPemBlock } from './known-evictions.ts'
 
 /**

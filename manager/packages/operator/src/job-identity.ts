@@ -1,6 +1,7 @@
 import type { ConnectionOptions } from 'node:tls'
 import { createDeadline } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import {
   ClusterError,
   errorCodeOf,
@@ -8,20 +9,19 @@ import {
   JOB_LOGIN_PATHS,
   type OperatorIdentityAnswer,
 } from '@leastwise/contract'
-import { createCsr, parseCertificate, parseClusterId } from '@leastwise/identity/internal'
-import {
-  anonymousContextOptions,
-  createNodeKey,
-  exportPrivateKey,
-  systemDigest,
-} from '@leastwise/identity/node/internal'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
+import { createCsr } from '@leastwise/identity/request/csr.ts'
+import { anonymousContextOptions } from '@leastwise/mtls/tls/tls-options.ts'
 import {
   createJoinTokenWithZeroSecret,
   createRuleJoin,
   type RuleJoinOptions,
   validateRuleJoinOptions,
 } from '@leastwise/peer'
-import { parseJoinToken, trustDigestOf } from '@leastwise/tokens/internal'
+import { parseJoinToken } from '@leastwise/tokens/join-token.ts'
+import { trustDigestOf } from '@leastwise/tokens/trust-digest.ts'
 import { sendCall } from './client.ts'
 import type { OperatorTlsIdentity } from './identity-file.ts'
 import { readEvictionsPemBlock } from './known-evictions.ts'

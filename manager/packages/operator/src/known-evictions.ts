@@ -1,15 +1,10 @@
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { ClusterError } from '@leastwise/contract'
-import {
-  type Certificate,
-  type ClusterId,
-  decodeEvictionView,
-  type EvictionBook,
-  type EvictionView,
-  encodeEvictionView,
-  parseClusterId,
-  viewOf,
-} from '@leastwise/identity/internal'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { type ClusterId, parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { EvictionBook } from '@leastwise/membership/eviction/eviction-book.ts'
+import { type EvictionView, viewOf } from '@leastwise/membership/eviction/eviction-view.ts'
+import { decodeEvictionView, encodeEvictionView } from '@leastwise/membership/eviction/view-codec.ts'
 
 const EVICTIONS_BLOCK_PATTERN = /-----BEGIN LEASTWISE EVICTIONS-----([^-]*)-----END LEASTWISE EVICTIONS-----/
 const ORGANIZATION_OID = '2.5.4.10'

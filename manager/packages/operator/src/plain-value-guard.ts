@@ -12,7 +12,7 @@ import {
   type SecretAnswer,
   updateSecret,
 } from '@leastwise/contract'
-import { SecretsError } from '@leastwise/secrets/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import { readAllListPages, sendCall } from './client.ts'
 import type { RemoteManager } from './remote-manager.ts'
 

@@ -1,5 +1,5 @@
 import { createDeadline, joinSignals } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import {
   ClusterError,
   encodeRequest,

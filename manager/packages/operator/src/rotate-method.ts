@@ -1,4 +1,5 @@
 import { type Clock, copyArgument, joinSignals } from '@leastwise/base'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import {
   checkArgument,
   inspectSecret,
@@ -8,8 +9,7 @@ import {
   type SecretMethods,
   validateOptions,
 } from '@leastwise/contract'
-import { createId } from '@leastwise/tokens/internal'
-import { systemRandom } from '@leastwise/tokens/node/internal'
+import { createId } from '@leastwise/tokens/id.ts'
 import { createSecretRotationCalls, rotateSecret } from './rotate-secret.ts'
 
 /** Returns the method `secrets.rotate`. */

@@ -17,7 +17,7 @@ import {
   type SecretRotationStage,
   switchSecretValue,
 } from '@leastwise/contract'
-import type { SecretVersion } from '@leastwise/secrets/internal'
+import type { SecretVersion } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 
 /** The calls that a secret rotation makes to a manager. The manager may run in this process or in another. */
 export interface SecretRotationCalls {

@@ -1,4 +1,4 @@
-import { IdentityError } from '@leastwise/identity/internal'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 
 /** The refusal of a proof or a connection from a node whose identity two machines use. */
 export const duplicatedPeerError = (): IdentityError =>

@@ -1,4 +1,4 @@
-import { RaftLogError } from '@leastwise/raftlog/internal'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { EtcdLogError } from './errors.ts'
 import type { KeyValueStore } from './etcd/etcd.ts'
 

@@ -1,5 +1,6 @@
 import { createNotifier, equalBytes } from '@leastwise/base'
-import { FRAME_TYPE, RaftLogError } from '@leastwise/raftlog/internal'
+import { FRAME_TYPE } from '@leastwise/log/files/frame.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { KeyValue, Operation } from './etcd/etcd.ts'
 import { decodeHead, encodeHead, type HeadRecord } from './head/head-record.ts'
 import type { Places } from './head/places.ts'

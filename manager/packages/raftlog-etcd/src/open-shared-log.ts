@@ -1,5 +1,6 @@
 import { copyArgument } from '@leastwise/base'
-import { createDek, RaftLogError } from '@leastwise/raftlog/internal'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { createDek } from '@leastwise/raftlog/format/data-key.ts'
 import { EtcdLogError } from './errors.ts'
 import type { HeadRecord } from './head/head-record.ts'
 import { placesOf } from './head/places.ts'

@@ -1,14 +1,6 @@
-import type {
-  Appended,
-  AppendOptions,
-  CipherSuite,
-  Clock,
-  Entry,
-  RandomSource,
-  SealedLog,
-  Snapshot,
-  SnapshotSource,
-} from '@leastwise/raftlog/internal'
+import type { Appended, AppendOptions, SealedLog, SnapshotSource } from '@leastwise/raftlog/contract/sealed-log.ts'
+import type { Entry, Snapshot } from '@leastwise/raftlog/entry.ts'
+import type { CipherSuite, Clock, RandomSource } from '@leastwise/raftlog/ports.ts'
 import type { CallOptions, KeyValueStore } from './etcd/etcd.ts'
 import type { MemberKey } from './keys/member-key.ts'
 

@@ -3,9 +3,9 @@ import {
   MAX_INDEX,
   MAX_SNAPSHOT_BYTES,
   type Position,
-  RaftLogError,
   type Snapshot,
-} from '@leastwise/raftlog/internal'
+} from '@leastwise/raftlog/entry.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { EtcdLogError } from './errors.ts'
 
 /** The size limit for all entries of one append. It leaves room for other data in etcd's request limit of 1.5 MiB. */

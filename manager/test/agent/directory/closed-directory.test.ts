@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import type { NodeCredentials } from '@leastwise/swarm'
+import type { NodeCredentials } from 'leastwise/swarm'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { testClusterId } from '../../../../test/support/test-authority.ts'

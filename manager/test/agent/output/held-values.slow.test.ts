@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { Secret } from '@leastwise/secrets'
+import { Secret } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { selectHeldValues } from '../../../packages/agent/src/output/held-values.ts'
 import { createSecretMask, maskMessage } from '../../../packages/agent/src/output/secret-mask.ts'

@@ -1,4 +1,4 @@
-import type { TaskOutput } from '@leastwise/swarm'
+import type { TaskOutput } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { createOutputStore, type OutputStore } from '../../../packages/agent/src/output/output-store.ts'
 

@@ -1,5 +1,5 @@
-import { Secret } from '@leastwise/secrets'
 import * as fc from 'fast-check'
+import { Secret } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { createSecretMask } from '../../../packages/agent/src/output/secret-mask.ts'
 

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Manager, openManager, openNode, type TaskLine } from '@leastwise/cluster'
+import { type Manager, openManager, openNode, type TaskLine } from 'leastwise'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 

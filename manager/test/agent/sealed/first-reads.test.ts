@@ -1,4 +1,4 @@
-import { TrustError } from '@leastwise/trust'
+import { TrustError } from 'leastwise/trust'
 import { describe, expect, it } from 'vitest'
 import { createNotifier } from '../../../../packages/base/src/async/notifier.ts'
 import { manualClock } from '../../../../test/support/manual-clock.ts'

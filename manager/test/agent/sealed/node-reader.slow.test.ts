@@ -1,8 +1,8 @@
 import type { NodeTrust, SignedPolicy } from '@leastwise/peer/node-trust'
-import type { Repository } from '@leastwise/trust'
+import type { Repository } from 'leastwise/trust'
 import { describe, expect, it } from 'vitest'
-import { forge } from '../../../../test/trust/forge.ts'
-import { createSealingZone } from '../../../../test/trust/sealing-support.ts'
+import { forge } from '../../../../test/blocks/trust/forge.ts'
+import { createSealingZone } from '../../../../test/blocks/trust/sealing-support.ts'
 import { openNodeReader } from '../../../packages/agent/src/sealed/node-reader.ts'
 import type { NodeSettings } from '../../../packages/agent/src/settings/node-settings.ts'
 

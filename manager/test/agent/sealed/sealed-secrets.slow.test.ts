@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { NodeEvent, NodeOptions } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { NodeEvent, NodeOptions } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { NO_ISOLATION_CAPABILITIES } from '../../../../packages/secrets/src/node/isolation/isolation-capabilities.ts'
+import { NO_ISOLATION_CAPABILITIES } from '../../../../blocks/worker/src/isolation/isolation-capabilities.ts'
+import { createSealingZone } from '../../../../test/blocks/trust/sealing-support.ts'
 import { copyData } from '../../../../test/support/copy-data.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'
-import { createSealingZone } from '../../../../test/trust/sealing-support.ts'
 import {
   decideCluster,
   emptyCluster,

@@ -2,12 +2,12 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { openManager } from '@leastwise/cluster'
-import { type AgentOptions, openAgent } from '@leastwise/cluster/agent'
+import { openManager } from 'leastwise'
+import { type AgentOptions, openAgent } from 'leastwise/agent'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { createSealingZone } from '../../../../test/blocks/trust/sealing-support.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'
-import { createSealingZone } from '../../../../test/trust/sealing-support.ts'
 
 async function openCluster() {
   const zone = await createSealingZone()

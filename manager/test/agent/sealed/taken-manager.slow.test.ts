@@ -4,13 +4,13 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { type NodeEvent, openManager } from '@leastwise/cluster'
-import { type Agent, type AgentOptions, openAgent, openDialedAgent } from '@leastwise/cluster/agent'
+import { type NodeEvent, openManager } from 'leastwise'
+import { type Agent, type AgentOptions, openAgent, openDialedAgent } from 'leastwise/agent'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { encrypt } from '../../../../packages/trust/src/node/sealed/age.ts'
+import { encrypt } from '../../../../blocks/trust/src/node/sealed/age.ts'
+import { createSealingZone } from '../../../../test/blocks/trust/sealing-support.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'
-import { createSealingZone } from '../../../../test/trust/sealing-support.ts'
 
 type Headers = Record<string, string>
 

@@ -1,4 +1,4 @@
-import { Secret } from '@leastwise/secrets'
+import { Secret } from 'leastwise/secrets'
 import { expect, it } from 'vitest'
 import { type OpenedValues, openTaskValues } from '../../../packages/agent/src/sealed/task-values.ts'
 

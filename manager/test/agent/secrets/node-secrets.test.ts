@@ -1,4 +1,4 @@
-import type { AssignmentChange, AssignmentSet, Worker } from '@leastwise/swarm'
+import type { AssignmentChange, AssignmentSet, Worker } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import { createGrantedSecretStore } from '../../../packages/agent/src/secrets/granted-values.ts'

@@ -1,4 +1,4 @@
-import { memoryMount, Secret, SecretsError } from '@leastwise/secrets/parts'
+import { memoryMount, Secret, SecretsError } from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import { createFileRemover } from '../../../packages/agent/src/secrets/remove-files.ts'

@@ -1,4 +1,4 @@
-import type { AssignmentChange } from '@leastwise/swarm'
+import type { AssignmentChange } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { secret, startExecutor, task } from '../../cluster/support/executor-support.ts'

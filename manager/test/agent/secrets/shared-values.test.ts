@@ -1,4 +1,4 @@
-import { Secret } from '@leastwise/secrets'
+import { Secret } from 'leastwise/secrets'
 import { expect, it } from 'vitest'
 import { secretValuePoolOf } from '../../../packages/agent/src/secrets/shared-values.ts'
 

@@ -1,7 +1,7 @@
-import { memoryMount, planDelivery, Secret, SecretsError, type Template } from '@leastwise/secrets/parts'
+import { memoryMount, planDelivery, Secret, SecretsError, type Template } from 'leastwise/secrets/parts'
 import { expect, it } from 'vitest'
-import { parseTemplate, type TemplateFormat } from '../../../../packages/secrets/src/extras/templates/parse-template.ts'
 import { openTaskSecrets } from '../../../packages/agent/src/secrets/task-secrets.ts'
+import { parseTemplate, type TemplateFormat } from '../../../packages/contract/src/secrets/templates/parse-template.ts'
 
 type Texts = Readonly<Record<string, readonly [text: string, format: TemplateFormat]>>
 

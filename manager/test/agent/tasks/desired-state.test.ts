@@ -1,4 +1,4 @@
-import type { AssignmentChange, Task } from '@leastwise/swarm'
+import type { AssignmentChange, Task } from 'leastwise/swarm'
 import { expect, it } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { until } from '../../../../test/support/until.ts'

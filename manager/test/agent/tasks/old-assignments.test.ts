@@ -1,5 +1,5 @@
-import { systemClock } from '@leastwise/identity/node'
-import type { AssignmentChange } from '@leastwise/swarm'
+import { systemClock } from 'leastwise/identity/node'
+import type { AssignmentChange } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { until } from '../../../../test/support/until.ts'

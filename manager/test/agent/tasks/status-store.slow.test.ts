@@ -1,4 +1,4 @@
-import type { TaskState, TaskStatusUpdate } from '@leastwise/swarm'
+import type { TaskState, TaskStatusUpdate } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { isCollected } from '../../../../test/support/garbage.ts'
 import { createTaskStatusStore } from '../../../packages/agent/src/tasks/status-store.ts'

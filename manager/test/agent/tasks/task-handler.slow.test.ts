@@ -3,15 +3,8 @@ import { existsSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import {
-  type HandledTask,
-  type Node,
-  type NodeEvent,
-  openManager,
-  openNode,
-  type TaskHandler,
-} from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import { type HandledTask, type Node, type NodeEvent, openManager, openNode, type TaskHandler } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { afterAll, beforeAll, describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 

@@ -1,9 +1,8 @@
 import { execFileSync } from 'node:child_process'
-import { quoteForShell } from '@leastwise/base'
-import type { Template } from '@leastwise/secrets/parts'
-import type { ContainerSpec, Task } from '@leastwise/swarm'
+import { quoteForShell } from '@leastwise/contract/system/quote-for-shell.ts'
+import type { Template } from 'leastwise/secrets/parts'
+import type { ContainerSpec, Task } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { parseTemplate, type TemplateFormat } from '../../../../packages/secrets/src/extras/templates/parse-template.ts'
 import {
   ENV_TEMPLATES_LABEL,
   HANDLER_LABEL,
@@ -13,6 +12,7 @@ import {
   TEMPLATES_LABEL,
   TIMEOUT_LABEL,
 } from '../../../packages/contract/src/labels.ts'
+import { parseTemplate, type TemplateFormat } from '../../../packages/contract/src/secrets/templates/parse-template.ts'
 import { openSignedWork, secretFile, wireTask } from '../../cluster/support/signed-work-support.ts'
 
 const command = ['/opt/shop', '--serve']

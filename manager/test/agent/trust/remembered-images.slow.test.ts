@@ -1,6 +1,6 @@
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ContainerSpec, Task } from '@leastwise/swarm'
+import type { ContainerSpec, Task } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { manifestOf, sha256Of, startRegistry } from '../../../../test/support/image-registry.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { AssignmentChange, Task } from '@leastwise/swarm'
+import type { AssignmentChange, Task } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { sha256Of } from '../../../../test/support/image-registry.ts'
 import { manualClock } from '../../../../test/support/manual-clock.ts'

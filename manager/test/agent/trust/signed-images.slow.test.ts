@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
-import type { ContainerSpec } from '@leastwise/swarm'
-import type { Rule } from '@leastwise/trust'
+import type { ContainerSpec } from 'leastwise/swarm'
+import type { Rule } from 'leastwise/trust'
 import { describe, expect, it } from 'vitest'
 import { manifestOf, sha256Of, startRegistry } from '../../../../test/support/image-registry.ts'
 import { TEMPLATES_LABEL } from '../../../packages/contract/src/labels.ts'

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
-import { verifyAudit, verifyReceipts } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import { verifyAudit, verifyReceipts } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { readRecords, summarize } from '../support/audit-records.ts'
 import { BUILDS, clusterWith, HOUR_MS, MANAGER, PODS } from '../support/join-rule-rig.ts'

@@ -1,11 +1,11 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createUnlockKey, openJournal, openManager, openNode, runWithSecrets } from '@leastwise/cluster'
-import { etcdLog } from '@leastwise/cluster/etcd'
-import { callManager, formatAddress, listFromManager, parseAddress } from '@leastwise/cluster/operator'
-import { externalRoot, fileRoot, hsmRoot } from '@leastwise/cluster/root'
-import { createTestbed } from '@leastwise/cluster/testing'
+import { createUnlockKey, openJournal, openManager, openNode, runWithSecrets } from 'leastwise'
+import { etcdLog } from 'leastwise/etcd'
+import { callManager, formatAddress, listFromManager, parseAddress } from 'leastwise/operator'
+import { externalRoot, fileRoot, hsmRoot } from 'leastwise/root'
+import { createTestbed } from 'leastwise/testing'
 import { afterAll, expect, it } from 'vitest'
 
 const directory = mkdtempSync(join(tmpdir(), 'lw-'))

@@ -1,5 +1,5 @@
-import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { memoryStore, openCa } from '@leastwise/identity/node'
+import { createUnlockKey, openManager } from 'leastwise'
+import { memoryStore, openCa } from 'leastwise/identity/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 

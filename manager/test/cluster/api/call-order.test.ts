@@ -1,4 +1,4 @@
-import { createTestbed } from '@leastwise/cluster/testing'
+import { createTestbed } from 'leastwise/testing'
 import { afterAll, expect, it } from 'vitest'
 
 const testbed = createTestbed()

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Manager, openManager, openNode } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import { type Manager, openManager, openNode } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, expectTypeOf, it } from 'vitest'
 
 const cluster = async () => {

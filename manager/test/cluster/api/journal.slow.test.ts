@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createUnlockKey, type JournalOptions, openJournal } from '@leastwise/cluster'
+import { createUnlockKey, type JournalOptions, openJournal } from 'leastwise'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { filesBelow } from '../../../../test/support/files-below.ts'
 

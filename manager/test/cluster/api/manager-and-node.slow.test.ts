@@ -5,15 +5,8 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
-import {
-  createUnlockKey,
-  type Manager,
-  type ManagerEvent,
-  openManager,
-  openNode,
-  type TaskHandler,
-} from '@leastwise/cluster'
-import { callManager } from '@leastwise/cluster/operator'
+import { createUnlockKey, type Manager, type ManagerEvent, openManager, openNode, type TaskHandler } from 'leastwise'
+import { callManager } from 'leastwise/operator'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { filesBelow } from '../../../../test/support/files-below.ts'
 import { requires } from '../../../../test/support/probes.ts'

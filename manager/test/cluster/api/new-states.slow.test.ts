@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, statSync, truncateSync } from 'node:fs'
-import { createUnlockKey, openManager, openNode, restoreManager } from '@leastwise/cluster'
-import { postgresLog } from '@leastwise/cluster/postgres'
+import { createUnlockKey, openManager, openNode, restoreManager } from 'leastwise'
+import { postgresLog } from 'leastwise/postgres'
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { collectWarnings } from '../../../../test/support/warnings.ts'

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
+import { createTestbed, type Testbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 
 const MINUTE_MS = 60_000

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { fillSmallHeap } from '../../../../test/raftlog/support/small-heap.ts'
+import { fillSmallHeap } from '../../../../test/blocks/log/support/small-heap.ts'
 
 it.each([
   ['texts', 6000],

@@ -1,4 +1,4 @@
-import { createTestbed } from '@leastwise/cluster/testing'
+import { createTestbed } from 'leastwise/testing'
 import { onTestFinished } from 'vitest'
 import { ownStateStylesContract } from '../../../../test/ports/own-state-styles.ts'
 

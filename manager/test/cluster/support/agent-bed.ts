@@ -1,5 +1,5 @@
-import type { NewToken } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { NewToken } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { onTestFinished } from 'vitest'
 import { leasingSource } from '../../support/leasing-source.ts'
 import { storingSource } from './source-bench.ts'

@@ -1,4 +1,4 @@
-import type { AuditRecord, Manager } from '@leastwise/cluster'
+import type { AuditRecord, Manager } from 'leastwise'
 
 /** Reads an audit trail to its end. */
 export async function readRecords(

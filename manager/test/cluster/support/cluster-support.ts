@@ -1,5 +1,5 @@
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
-import { createId, createJoinToken, hashTokenSecret } from '@leastwise/tokens/parts'
+import { systemDigest, systemRandom } from 'leastwise/tokens/node'
+import { createId, createJoinToken, hashTokenSecret } from 'leastwise/tokens/parts'
 import type { ClusterCommand, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import type { ClusterStore } from '../../../packages/manager/src/state/store.ts'
 

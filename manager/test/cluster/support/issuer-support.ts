@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { type ConnectionOptions, connect } from 'node:tls'
-import { parseNodeSubject } from '@leastwise/identity/internal'
-import { clearWrapper } from '@leastwise/identity/node/internal'
+import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { clearWrapper } from '@leastwise/mtls/key-file/key-file.ts'
 import {
   clientContextOptions,
   createNodeKey,
@@ -9,13 +9,14 @@ import {
   type LocalSigner,
   openSigner,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   formatCertificateChain,
   parseCertificate,
   parseCertificateChain,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
+import { leafNamed, subjectOf } from '../../../../test/blocks/membership/support/intermediate-support.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -23,8 +24,7 @@ import {
   forge,
   keyUsage,
   subjectKeyId,
-} from '../../../../test/identity/support/forge.ts'
-import { leafNamed, subjectOf } from '../../../../test/identity/support/intermediate-support.ts'
+} from '../../../../test/packages/identity/support/forge.ts'
 import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../packages/manager/src/ca/issuing/issuer-key.ts'
 import { decryptKeyFileEntries } from '../../../packages/manager/src/keys/manager-keys.ts'
 import { rawCall, rawHttp2 } from '../../support/swarm-raw.ts'

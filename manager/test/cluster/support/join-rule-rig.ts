@@ -1,5 +1,5 @@
-import type { ManagerEvent, NewJoinRule, NodeEvent, RuleJoinOptions } from '@leastwise/cluster'
-import type { Testbed } from '@leastwise/cluster/testing'
+import type { ManagerEvent, NewJoinRule, NodeEvent, RuleJoinOptions } from 'leastwise'
+import type { Testbed } from 'leastwise/testing'
 import { expect } from 'vitest'
 import { createJwtSigner, jobClaims, podClaims } from '../../../../test/support/jwt-issuer.ts'
 

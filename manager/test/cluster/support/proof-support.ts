@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type RequestListener, request } from 'node:http'
 import type { AddressInfo, Server } from 'node:net'
 import { text } from 'node:stream/consumers'
-import type { Node, PeerOfOptions, RequestVerifier } from '@leastwise/cluster'
+import type { Node, PeerOfOptions, RequestVerifier } from 'leastwise'
 import { expect, onTestFinished } from 'vitest'
 
 export const ORIGIN = 'https://app.example'

@@ -1,8 +1,7 @@
-import { parseNodeSubject } from '@leastwise/identity/internal'
-import type { TlsIdentity } from '@leastwise/identity/node/parts'
-import { parseCertificateChain } from '@leastwise/identity/parts'
-import { openManagerLink } from '@leastwise/swarm/node'
-import { createPendingKey } from '@leastwise/swarm/node/internal'
+import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import type { TlsIdentity } from 'leastwise/identity/node/parts'
+import { parseCertificateChain } from 'leastwise/identity/parts'
+import { createPendingKey, openManagerLink } from 'leastwise/swarm/node'
 import { CODE_TRAILER } from '../../../packages/swarm/src/wire/status.ts'
 
 /** Asks for a new certificate as this identity: the next one, or why there is none. */

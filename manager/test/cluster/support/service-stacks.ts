@@ -5,10 +5,10 @@ import { createServer, get } from 'node:https'
 import { text } from 'node:stream/consumers'
 import type { Server, TLSSocket } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
-import type { Callee, ServiceTls } from '@leastwise/cluster'
+import type { Callee, ServiceTls } from 'leastwise'
 import * as undici from 'undici'
 import { onTestFinished } from 'vitest'
-import { listening } from '../../../../test/identity/support/hot-tls-support.ts'
+import { listening } from '../../../../test/blocks/mtls/support/hot-tls-support.ts'
 
 /** One end of a call between services. */
 export interface End {

@@ -1,5 +1,5 @@
-import { checkStore } from '@leastwise/cluster/testing'
-import { memoryStore, type Store } from '@leastwise/identity/node'
+import { memoryStore, type Store } from 'leastwise/identity/node'
+import { checkStore } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 import { testStore } from '../../../../test/support/test-store.ts'
 

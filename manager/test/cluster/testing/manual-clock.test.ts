@@ -1,5 +1,5 @@
 import { getEventListeners } from 'node:events'
-import { createManualClock } from '@leastwise/cluster/testing'
+import { createManualClock } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 
 describe('createManualClock', () => {

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
-import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
-import { Secret } from '@leastwise/secrets'
+import { Secret } from 'leastwise/secrets'
+import { createTestbed, type Testbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 
 const MINUTE_MS = 60_000

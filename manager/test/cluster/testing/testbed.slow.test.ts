@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { createUnlockKey, type Node, openManager, openNode } from '@leastwise/cluster'
-import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
+import { createUnlockKey, type Node, openManager, openNode } from 'leastwise'
+import { createTestbed, type Testbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 
 const HOUR_MS = 60 * 60 * 1000
@@ -292,7 +292,7 @@ describe('a testbed', () => {
 
   it('an unclosed testbed keeps the process alive only while the application waits for a task', () => {
     const program = `
-      import { createTestbed } from '@leastwise/cluster/testing'
+      import { createTestbed } from 'leastwise/testing'
       const { openManager, openNode, advance } = createTestbed()
       const options = { directory: 'manager', listen: '127.0.0.1:4242' }
       const first = await openManager(options)

@@ -1,12 +1,12 @@
 import { spawnSync } from 'node:child_process'
-import { Secret, SecretsError } from '@leastwise/secrets/parts'
 import * as fc from 'fast-check'
 import ini from 'ini'
+import { Secret, SecretsError } from 'leastwise/secrets/parts'
 import { expect, it } from 'vitest'
 import { parse as parseYaml } from 'yaml'
-import { parseTemplate, type TemplateFormat } from '../../../../packages/secrets/src/extras/templates/parse-template.ts'
-import { renderTemplate } from '../../../../packages/secrets/src/extras/templates/template.ts'
-import { codePoint } from '../../../support/code-point.ts'
+import { codePoint } from '../../../../test/support/code-point.ts'
+import { parseTemplate, type TemplateFormat } from '../../../packages/contract/src/secrets/templates/parse-template.ts'
+import { renderTemplate } from '../../../packages/contract/src/secrets/templates/template.ts'
 
 type Values = Readonly<Record<string, string | Uint8Array>>
 

@@ -1,12 +1,12 @@
-import { Secret } from '@leastwise/secrets/parts'
+import { Secret } from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import {
   MAX_PLACES,
   parseTemplate,
   type TemplateFormat,
-} from '../../../../packages/secrets/src/extras/templates/parse-template.ts'
-import { renderTemplate } from '../../../../packages/secrets/src/extras/templates/template.ts'
-import { readTemplates } from '../../../../packages/secrets/src/extras/templates/templated-files.ts'
+} from '../../../packages/contract/src/secrets/templates/parse-template.ts'
+import { renderTemplate } from '../../../packages/contract/src/secrets/templates/template.ts'
+import { readTemplates } from '../../../packages/contract/src/secrets/templates/templated-files.ts'
 
 const secret = (value: string): ReadonlyMap<string, Secret> => new Map([['a', Secret.copyOf(Buffer.from(value))]])
 

@@ -1,10 +1,10 @@
 // The hints of empty lists and of the help, and those that need a manager with a disk.
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
+import { createUnlockKey, openManager } from 'leastwise'
+import { openAgent } from 'leastwise/agent'
 import { describe, expect, it } from 'vitest'
-import { closedAtEnd } from '../../../../test/identity/blocks/support.ts'
+import { closedAtEnd } from '../../../../test/blocks/machine/support.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'
 import { operate } from '../../cluster/support/operator-command.ts'

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
-import { createUnlockKey } from '@leastwise/cluster'
+import { createUnlockKey } from 'leastwise'
 import { describe, expect, it, vi } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'

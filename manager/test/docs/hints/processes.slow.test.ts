@@ -1,9 +1,9 @@
 // The calls that start a process run in a shell, in a directory whose name needs quotes.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { createUnlockKey, openManager } from '@leastwise/cluster'
+import { createUnlockKey, openManager } from 'leastwise'
 import { expect, it, onTestFinished } from 'vitest'
-import { closedAtEnd } from '../../../../test/identity/blocks/support.ts'
+import { closedAtEnd } from '../../../../test/blocks/machine/support.ts'
 import { jobClaims } from '../../../../test/support/jwt-issuer.ts'
 import { requires } from '../../../../test/support/probes.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createAgeKey, directorySource, systemTrust } from '@leastwise/trust/node'
+import { createAgeKey, directorySource, systemTrust } from 'leastwise/trust/node'
 import { describe, expect, it, vi } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { DAY_MS, MINUTE_MS } from '../../manager/nodes/restore/restore-bed.ts'

@@ -1,7 +1,7 @@
 // What a manager reads from PostgreSQL or etcd, beside the values of the log. No database runs.
 import { deepStrictEqual, ok } from 'node:assert'
 import { createCipheriv, hkdfSync } from 'node:crypto'
-import { nodeCipherSuite as suite } from '../../../../packages/raftlog/src/node/keys/cipher-suite.ts'
+import { nodeCipherSuite as suite } from '../../../../packages/raftlog/src/node/cipher-suite.ts'
 import { anyFormat, type Format, isSame, type Targets } from '../../../../test/fuzz/target.ts'
 import { seededRandom } from '../../../../test/support/seeded-random.ts'
 import { decryptLastSeenRecords } from '../../../packages/manager/src/nodes/last-seen-file.ts'

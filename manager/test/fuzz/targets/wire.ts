@@ -1,7 +1,7 @@
 import { ok } from 'node:assert'
 import { sign } from 'node:crypto'
 import { ConnectError } from '@connectrpc/connect'
-import { openSigner } from '../../../../packages/identity/src/node/keys/signer.ts'
+import { openSigner } from '../../../../packages/identity/src/node/signer.ts'
 import { certifyManager, NOW, P256_KEY, P256_PRIVATE_KEY, signP256 } from '../../../../test/fuzz/pki.ts'
 import { isSame, type Targets } from '../../../../test/fuzz/target.ts'
 import { PREFACE } from '../../../../test/support/broken-frames.ts'

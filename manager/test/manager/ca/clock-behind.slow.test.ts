@@ -1,4 +1,4 @@
-import { type MembershipCommand, membership } from '@leastwise/identity/parts'
+import { type MembershipCommand, membership } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { testNodeId } from '../../../../test/support/test-authority.ts'
 import { renewCertificatesOverMaxLifetime } from '../../../packages/manager/src/ca/issuing/renew-over-max-lifetime.ts'

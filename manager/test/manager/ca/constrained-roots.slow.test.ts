@@ -1,7 +1,7 @@
-import { openManager, openNode } from '@leastwise/cluster'
+import { openManager, openNode } from 'leastwise'
 import { describe, expect, it } from 'vitest'
-import { closedAtEnd } from '../../../../test/identity/blocks/support.ts'
-import { rootWith, unfitFor } from '../../../../test/identity/support/constrained-roots.ts'
+import { closedAtEnd } from '../../../../test/blocks/machine/support.ts'
+import { rootWith, unfitFor } from '../../../../test/packages/identity/support/constrained-roots.ts'
 import { requires } from '../../../../test/support/probes.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 

@@ -1,6 +1,6 @@
-import { type AuthorityState, clusterAuthority, type FoundedAuthority } from '@leastwise/identity/parts'
+import { type AuthorityState, clusterAuthority, type FoundedAuthority } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { issuingPartsOf } from '../../../../packages/identity/src/rotation/bundles.ts'
+import { issuingPartsOf } from '../../../../blocks/membership/src/rotation/bundles.ts'
 import {
   apply,
   crossed,
@@ -9,7 +9,7 @@ import {
   start,
   type TestRoot,
   testRoot,
-} from '../../../../test/identity/support/rotation-support.ts'
+} from '../../../../test/blocks/membership/support/rotation-support.ts'
 import { decideUrgentStart } from '../../../packages/manager/src/state/parts/identity/end-bridges.ts'
 
 const NOW = Date.UTC(2026, 10, 21, 12)

@@ -1,8 +1,8 @@
 import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { parseNodeSubject } from '@leastwise/identity/internal'
-import { createNodeKey, exportPrivateKey, httpsPost, systemVerifier } from '@leastwise/identity/node/parts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { createNodeKey, exportPrivateKey, httpsPost, systemVerifier } from 'leastwise/identity/node/parts'
 import {
   createCsr,
   formatCertificateChain,
@@ -12,7 +12,7 @@ import {
   parseClusterId,
   parseNodeId,
   parseTrustBundle,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { FakeExternalCa } from '../../../../test/support/external-ca-support.ts'
 import { until } from '../../../../test/support/until.ts'

@@ -1,5 +1,5 @@
 import * as identity from '@leastwise/identity/node/internal'
-import type { Certificate } from '@leastwise/identity/parts'
+import type { Certificate } from 'leastwise/identity/parts'
 import { expect, it, vi } from 'vitest'
 import { VersionedKey } from '../../../../test/support/versioned-key.ts'
 import { openHsm } from '../../../packages/manager/src/ca/root/hsm-signer.ts'

@@ -5,7 +5,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import {
   createCsr,
   evictionsIn,
@@ -16,13 +16,13 @@ import {
   parseCertificateChain,
   parseNodeId,
   type Role,
-} from '@leastwise/identity/parts'
-import { memoryLog } from '@leastwise/raftlog'
-import { createId } from '@leastwise/tokens/parts'
+} from 'leastwise/identity/parts'
+import { memoryLog } from 'leastwise/raftlog'
+import { createId } from 'leastwise/tokens/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { managerOfIntermediate } from '../../../../packages/identity/src/intermediate/intermediate-manager.ts'
-import { nodeOf } from '../../../../packages/identity/src/membership/membership-state.ts'
-import { issuingPartsOf } from '../../../../packages/identity/src/rotation/bundles.ts'
+import { managerOfIntermediate } from '../../../../blocks/membership/src/intermediate/intermediate-manager.ts'
+import { nodeOf } from '../../../../blocks/membership/src/membership/membership-state.ts'
+import { issuingPartsOf } from '../../../../blocks/membership/src/rotation/bundles.ts'
 import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
 import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../packages/manager/src/ca/issuing/issuer-key.ts'
 import {

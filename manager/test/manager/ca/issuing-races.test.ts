@@ -1,19 +1,19 @@
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   createCsr,
   openAuthority,
   parseCertificateChain,
   parseZone,
   type SigningAuthority,
-} from '@leastwise/identity/parts'
-import { memoryLog } from '@leastwise/raftlog'
+} from 'leastwise/identity/parts'
+import { memoryLog } from 'leastwise/raftlog'
 import { describe, expect, it, vi } from 'vitest'
-import { localAuthority } from '../../../../packages/identity/src/external/signing-authority.ts'
-import { nodeOf } from '../../../../packages/identity/src/membership/membership-state.ts'
-import { issuingPartsOf } from '../../../../packages/identity/src/rotation/bundles.ts'
+import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
+import { nodeOf } from '../../../../blocks/membership/src/membership/membership-state.ts'
+import { issuingPartsOf } from '../../../../blocks/membership/src/rotation/bundles.ts'
 import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
-import { DAY, issuingManager } from '../../../../test/identity/support/intermediate-support.ts'
-import { crossed, rootOfCluster, start, testRoot } from '../../../../test/identity/support/rotation-support.ts'
+import { DAY, issuingManager } from '../../../../test/blocks/membership/support/intermediate-support.ts'
+import { crossed, rootOfCluster, start, testRoot } from '../../../../test/blocks/membership/support/rotation-support.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../../test/support/test-authority.ts'
 import { createCertificateIssuing } from '../../../packages/manager/src/ca/issuing/issuing.ts'
 import type { Admission } from '../../../packages/manager/src/ports/issuing.ts'

@@ -1,4 +1,4 @@
-import { IdentityError } from '@leastwise/identity'
+import { IdentityError } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import {
   createSigningRetryQueue,

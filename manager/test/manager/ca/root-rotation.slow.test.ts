@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { parseCertificate, parseCertificateChain, parseTrustBundle } from '@leastwise/identity/parts'
+import { parseCertificate, parseCertificateChain, parseTrustBundle } from 'leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { until } from '../../../../test/support/until.ts'
 import type { CaAnswer, RootAnswer } from '../../../packages/contract/src/answers/ca.ts'

@@ -1,4 +1,4 @@
-import { parseCertificate } from '@leastwise/identity/parts'
+import { parseCertificate } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { createRootCa } from '../../../packages/manager/src/ca/root/new-root.ts'
 import { prepareRotationTarget } from '../../../packages/manager/src/ca/root/rotation-target.ts'

@@ -1,13 +1,13 @@
-import { systemVerifier } from '@leastwise/identity/node'
+import { systemVerifier } from 'leastwise/identity/node'
 import {
   type Certificate,
   parseSpiffeBundle,
   parseTrustDomain,
   type SvidIdentity,
   verifySvid,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { uri } from '../../../../test/identity/support/intermediate-support.ts'
+import { uri } from '../../../../test/blocks/membership/support/intermediate-support.ts'
 import { until } from '../../../../test/support/until.ts'
 import type { BundleAnswer, IssuerAnswer, RootAnswer } from '../../../packages/contract/src/answers/ca.ts'
 import { type Manager, run, Sandbox, type WorkerProcess } from '../../cluster/support/cluster-processes.ts'

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream'
-import { memoryLog } from '@leastwise/raftlog'
+import { memoryLog } from 'leastwise/raftlog'
 import { expect, it } from 'vitest'
 import { until } from '../../../../test/support/until.ts'
 import { createRollbackDetector, withRollbackDetection } from '../../../packages/manager/src/nodes/detect-rollback.ts'

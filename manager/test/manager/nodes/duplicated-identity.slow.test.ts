@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { freshRoot } from '../../../../test/secrets/node/tmpfs-root.ts'
+import { freshRoot } from '../../../../test/packages/secrets/node/tmpfs-root.ts'
 import { copyData } from '../../../../test/support/copy-data.ts'
 import { requires } from '../../../../test/support/probes.ts'
 import { until } from '../../../../test/support/until.ts'

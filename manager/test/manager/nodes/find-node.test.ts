@@ -1,4 +1,4 @@
-import { parseNodeId } from '@leastwise/identity'
+import { parseNodeId } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import { findNode } from '../../../packages/manager/src/nodes/find-node.ts'
 import { emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'

@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events'
-import { parseNodeId } from '@leastwise/identity/parts'
-import { memoryLog } from '@leastwise/raftlog'
+import { parseNodeId } from 'leastwise/identity/parts'
+import { memoryLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import { isSerialEvicted } from '../../../../packages/identity/src/eviction/eviction-set.ts'
+import { isSerialEvicted } from '../../../../blocks/membership/src/eviction/eviction-set.ts'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import {
   CLEANUP_INTERVAL_MS,

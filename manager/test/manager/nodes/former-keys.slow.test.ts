@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseNodeSubject } from '@leastwise/identity/internal'
+import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -9,7 +9,7 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   createCsr,
   formatCertificateChain,
@@ -19,9 +19,9 @@ import {
   parseCertificateChain,
   parseClusterId,
   parseNodeId,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { MAX_LIVE_CERTIFICATES } from '../../../../packages/identity/src/membership/node-record.ts'
+import { MAX_LIVE_CERTIFICATES } from '../../../../blocks/membership/src/membership/node-record.ts'
 import { until } from '../../../../test/support/until.ts'
 import type { CaAnswer, RootAnswer } from '../../../packages/contract/src/answers/ca.ts'
 import type { AutolockAnswer } from '../../../packages/contract/src/answers/keys.ts'

@@ -1,5 +1,4 @@
 import type { TLSSocket } from 'node:tls'
-import { systemClock } from '@leastwise/base/node'
 import {
   createCsr,
   formatCertificateChain,
@@ -7,16 +6,17 @@ import {
   type PeerIdentity,
   parseCertificateChain,
   parseNodeId,
-} from '@leastwise/identity'
+} from 'leastwise/identity'
+import { systemClock } from 'leastwise/identity/node'
 import {
   clientContextOptions,
   createNodeKey,
   exportPrivateKey,
   serverContextOptions,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
-import { parseTrustDomain } from '@leastwise/identity/parts'
-import { memoryLog } from '@leastwise/raftlog'
+} from 'leastwise/identity/node/parts'
+import { parseTrustDomain } from 'leastwise/identity/parts'
+import { memoryLog } from 'leastwise/raftlog'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import {
   DAY,
@@ -25,8 +25,8 @@ import {
   issuingManager,
   leafNamed,
   uri,
-} from '../../../../test/identity/support/intermediate-support.ts'
-import { dial, identityOf, listen, type TestServer } from '../../../../test/identity/support/tls-support.ts'
+} from '../../../../test/blocks/membership/support/intermediate-support.ts'
+import { dial, identityOf, listen, type TestServer } from '../../../../test/blocks/mtls/support/tls-support.ts'
 import { type TestCluster, testCluster, testNodeId } from '../../../../test/support/test-authority.ts'
 import { createPeerIdentifier } from '../../../packages/manager/src/nodes/identify.ts'
 import { createPeerAuthorization } from '../../../packages/manager/src/nodes/peer-authorization.ts'

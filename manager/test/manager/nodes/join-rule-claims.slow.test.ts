@@ -1,4 +1,4 @@
-import { createTestbed } from '@leastwise/cluster/testing'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 import { checkClaims } from '../../../packages/manager/src/nodes/join-rules/match-claims.ts'
 import { BASE, BUILDS, clusterWith, HOUR_MS, MINUTE_MS, PODS } from '../../cluster/support/join-rule-rig.ts'

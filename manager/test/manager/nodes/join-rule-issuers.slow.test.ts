@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
-import { createTestbed } from '@leastwise/cluster/testing'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 import { listenForTest } from '../../../../test/support/forward-proxy.ts'
 import { createJwtSigner } from '../../../../test/support/jwt-issuer.ts'

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
-import type { NewJoinRule } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { NewJoinRule } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 import { createJwtSigner, podClaims } from '../../../../test/support/jwt-issuer.ts'
 import {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
-import { createTestbed } from '@leastwise/cluster/testing'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { emptyCluster, snapshotEventsOf } from '../../../packages/manager/src/state/cluster-decider.ts'
 import { buildExpireKeptGrantsCommands } from '../../../packages/manager/src/state/kept-grants.ts'

@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer, get } from 'node:https'
 import { text } from 'node:stream/consumers'
-import type { Manager, NodeLabels } from '@leastwise/cluster'
-import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
+import type { Manager, NodeLabels } from 'leastwise'
+import { createTestbed, type Testbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 import {
   decideCluster,

@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Manager, openManager } from '@leastwise/cluster'
+import { type Manager, openManager } from 'leastwise'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { operate, withOptions } from '../../cluster/support/operator-command.ts'

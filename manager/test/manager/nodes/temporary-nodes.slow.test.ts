@@ -1,6 +1,6 @@
 import { once } from 'node:events'
-import type { Manager, NewToken } from '@leastwise/cluster'
-import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
+import type { Manager, NewToken } from 'leastwise'
+import { createTestbed, type Testbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 
 const MINUTE_MS = 60_000

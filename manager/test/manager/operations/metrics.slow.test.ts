@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { openManager, openNode } from '@leastwise/cluster'
+import { openManager, openNode } from 'leastwise'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'

@@ -1,4 +1,4 @@
-import { createIdentityFile } from '@leastwise/cluster/operator'
+import { createIdentityFile } from 'leastwise/operator'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { openAgentBed } from '../../cluster/support/agent-bed.ts'

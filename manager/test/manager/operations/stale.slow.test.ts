@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import { createUnlockKey, openManager } from '@leastwise/cluster'
+import { createUnlockKey, openManager } from 'leastwise'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import type { Manager } from '@leastwise/cluster'
+import type { Manager } from 'leastwise'
 import { describe, expect, it } from 'vitest'
 import { parseAbilities } from '../../../packages/contract/src/nodes/abilities.ts'
 import { createPresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'

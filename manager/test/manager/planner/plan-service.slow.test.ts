@@ -1,5 +1,5 @@
-import { type ActualService, planService, type ServiceCopy, type ServiceNode } from '@leastwise/cluster'
 import * as fc from 'fast-check'
+import { type ActualService, planService, type ServiceCopy, type ServiceNode } from 'leastwise'
 import { describe, expect, it } from 'vitest'
 
 const NOW = 1_000_000_000

@@ -1,4 +1,4 @@
-import { memoryLog, type SealedLog } from '@leastwise/raftlog'
+import { memoryLog, type SealedLog } from 'leastwise/raftlog'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import type { ManagerKeys } from '../../../packages/manager/src/keys/manager-keys.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Node, NodeEvent } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { Node, NodeEvent } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { storingSource } from '../../cluster/support/source-bench.ts'
 

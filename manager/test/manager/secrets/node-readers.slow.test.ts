@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
-import { parseNodeId, parseZone } from '@leastwise/identity/parts'
-import { memoryLog } from '@leastwise/raftlog'
-import type { AssignmentSet } from '@leastwise/swarm'
+import { parseNodeId, parseZone } from 'leastwise/identity/parts'
+import { memoryLog } from 'leastwise/raftlog'
+import type { AssignmentSet } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { NODE_READER_ID_PREFIX } from '../../../packages/contract/src/secrets/grantee.ts'
 import {

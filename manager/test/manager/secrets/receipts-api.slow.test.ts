@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openManager, openNode } from '@leastwise/cluster'
+import { openManager, openNode } from 'leastwise'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { until } from '../../../../test/support/until.ts'

@@ -1,5 +1,5 @@
-import type { SecretReport } from '@leastwise/swarm'
 import * as fc from 'fast-check'
+import type { SecretReport } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { generateSignedHistory, verifySignedHistory } from '../../../packages/manager/src/keys/signed-history.ts'

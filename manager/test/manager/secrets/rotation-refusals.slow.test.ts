@@ -1,5 +1,5 @@
-import { createTestbed } from '@leastwise/cluster/testing'
-import { type SecretCatalogueCommand, secretCatalogue } from '@leastwise/secrets'
+import { type SecretCatalogueCommand, secretCatalogue } from 'leastwise/secrets'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 /** A manager with the secret `db`, and a closed node whose tasks never take up a value. */

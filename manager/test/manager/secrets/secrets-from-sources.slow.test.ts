@@ -1,5 +1,5 @@
-import { createTestbed } from '@leastwise/cluster/testing'
-import { Secret, type SecretReader, SecretsError } from '@leastwise/secrets/parts'
+import { Secret, type SecretReader, SecretsError } from 'leastwise/secrets/parts'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../../../test/support/until.ts'
 import { leasingSource } from '../../support/leasing-source.ts'

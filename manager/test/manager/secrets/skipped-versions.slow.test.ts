@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { createUnlockKey, openManager, openNode, restoreManager } from '@leastwise/cluster'
+import { createUnlockKey, openManager, openNode, restoreManager } from 'leastwise'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 

@@ -1,4 +1,4 @@
-import type { LeasingSource } from '@leastwise/cluster/sources'
+import type { LeasingSource } from 'leastwise/sources'
 import { describe, expect, it } from 'vitest'
 import { ROUND_MS, sourceBench } from '../../cluster/support/source-bench.ts'
 import { leasingSource } from '../../support/leasing-source.ts'

@@ -1,6 +1,6 @@
-import { assignmentsOf } from '@leastwise/secrets'
-import type { AssignmentSet } from '@leastwise/swarm'
 import * as fc from 'fast-check'
+import { assignmentsOf } from 'leastwise/secrets'
+import type { AssignmentSet } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'

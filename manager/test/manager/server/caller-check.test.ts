@@ -1,6 +1,6 @@
 import { awaitTask, runTask } from '@leastwise/contract'
-import { memoryLog } from '@leastwise/raftlog'
-import { listSecrets } from '@leastwise/secrets'
+import { memoryLog } from 'leastwise/raftlog'
+import { listSecrets } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { bindStore } from '../../../packages/manager/src/operations/caller-store.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'

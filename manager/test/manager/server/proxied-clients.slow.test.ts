@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { type IncomingMessage } from 'node:http'
 import { get } from 'node:https'
 import { join } from 'node:path'
-import { vaultSource } from '@leastwise/cluster/sources'
+import { vaultSource } from 'leastwise/sources'
 import { beforeEach, describe, expect, it } from 'vitest'
 import {
   ca,
@@ -12,7 +12,7 @@ import {
   serve,
   serveAndCheckHeaders,
   serveBehindProxy,
-} from '../../../../test/base/node/http/proxied-servers.ts'
+} from '../../../../test/blocks/mtls/http/proxied-servers.ts'
 import { setProxyVariables, startForwardProxy } from '../../../../test/support/forward-proxy.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { createJwtKeyResolver } from '../../../packages/manager/src/nodes/join-rules/issuer-keys.ts'

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
-import { memoryLog } from '@leastwise/raftlog'
+import { memoryLog } from 'leastwise/raftlog'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'

@@ -7,7 +7,7 @@ import {
   openManager,
   openNode,
   restoreManager,
-} from '@leastwise/cluster'
+} from 'leastwise'
 import { onTestFinished } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'

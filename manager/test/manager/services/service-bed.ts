@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Manager, ManagerOptions, NewService, Node, NodeOptions } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { Manager, ManagerOptions, NewService, Node, NodeOptions } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 
 const LISTEN = '127.0.0.1:4242'
 

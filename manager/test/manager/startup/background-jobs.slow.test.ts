@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { openManager, openNode } from '@leastwise/cluster'
+import { openManager, openNode } from 'leastwise'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'

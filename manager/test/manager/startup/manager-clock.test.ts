@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { issuerClock } from '../../../../packages/identity/src/renewal/skew.ts'
+import { issuerClock } from '../../../../blocks/membership/src/renewal/skew.ts'
 import { CLOCK_CORRECTION_WAIT_MS, createManagerClock } from '../../../packages/manager/src/startup/manager-clock.ts'
 
 const DAY_MS = 86_400_000

@@ -1,7 +1,7 @@
-import { openManager, restoreManager } from '@leastwise/cluster'
-import { memoryStore } from '@leastwise/cluster/stores'
+import { openManager, restoreManager } from 'leastwise'
+import { memoryStore } from 'leastwise/stores'
 import { expect, it } from 'vitest'
-import { newKey } from '../../../../test/base/node/block-state/support.ts'
+import { newKey } from '../../../../test/blocks/storage/state/support.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { collectWarnings } from '../../../../test/support/warnings.ts'
 

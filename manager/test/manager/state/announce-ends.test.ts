@@ -1,5 +1,5 @@
-import { parseNodeId } from '@leastwise/identity'
-import { memoryLog } from '@leastwise/raftlog'
+import { parseNodeId } from 'leastwise/identity'
+import { memoryLog } from 'leastwise/raftlog'
 import { expect, it } from 'vitest'
 import type { ManagerAnnouncement } from '../../../packages/contract/src/events/events.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'

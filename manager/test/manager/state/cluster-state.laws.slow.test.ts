@@ -1,7 +1,7 @@
-import { createCsr, parseClusterId, parseNodeId, parseTrustDomain } from '@leastwise/identity'
-import { createNodeKey } from '@leastwise/identity/node'
-import { listSecrets } from '@leastwise/secrets'
 import * as fc from 'fast-check'
+import { createCsr, parseClusterId, parseNodeId, parseTrustDomain } from 'leastwise/identity'
+import { createNodeKey } from 'leastwise/identity/node'
+import { listSecrets } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { testCluster } from '../../../../test/support/test-authority.ts'
 import {

@@ -1,4 +1,4 @@
-import { memoryLog } from '@leastwise/raftlog'
+import { memoryLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { decodeEvents, hasRevokingEvent } from '../../../packages/manager/src/state/event-kinds.ts'
 import { encodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
-import { systemClock } from '@leastwise/identity/node'
-import { memoryLog, type SealedLog } from '@leastwise/raftlog'
+import { systemClock } from 'leastwise/identity/node'
+import { memoryLog, type SealedLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { secretVersions } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { isCollected } from '../../../../test/support/garbage.ts'

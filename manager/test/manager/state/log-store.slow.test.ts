@@ -1,4 +1,4 @@
-import { memoryLog } from '@leastwise/raftlog'
+import { memoryLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { openLogStore } from '../../../packages/manager/src/state/log/log-store.ts'
 

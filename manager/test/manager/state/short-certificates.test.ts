@@ -1,5 +1,5 @@
-import { evictionBook, type MembershipCommand, membership, operators } from '@leastwise/identity/parts'
-import { tokenRegistry } from '@leastwise/tokens/internal'
+import { evictionBook, type MembershipCommand, membership, operators } from 'leastwise/identity/parts'
+import { tokenRegistry } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
 import { testNodeId } from '../../../../test/support/test-authority.ts'
 import { decideMembershipCommand } from '../../../packages/manager/src/state/decide-membership.ts'

@@ -1,5 +1,5 @@
-import { clearWrapper, memoryLog, RaftLogError, type SealedLog } from '@leastwise/raftlog'
-import { listSecrets, secretByName } from '@leastwise/secrets/parts'
+import { clearWrapper, memoryLog, RaftLogError, type SealedLog } from 'leastwise/raftlog'
+import { listSecrets, secretByName } from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { inspectSecret } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'

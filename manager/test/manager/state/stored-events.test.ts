@@ -1,8 +1,8 @@
-import { assignmentsOf, type SecretCatalogueState } from '@leastwise/secrets/parts'
+import { assignmentsOf, type SecretCatalogueState } from 'leastwise/secrets/parts'
 import { expect, it } from 'vitest'
-import { issuingPartsOf, trustBundleOf } from '../../../../packages/identity/src/rotation/bundles.ts'
+import { issuingPartsOf, trustBundleOf } from '../../../../blocks/membership/src/rotation/bundles.ts'
 import { secretVersions } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
-import { founded } from '../../../../test/identity/support/rotation-support.ts'
+import { founded } from '../../../../test/blocks/membership/support/rotation-support.ts'
 import stored from '../../../../test/vectors/secrets/changed-secret.json' with { type: 'json' }
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import { lastRestoreTimeOf } from '../../../packages/manager/src/state/last-restore.ts'

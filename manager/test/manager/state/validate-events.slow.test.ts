@@ -1,16 +1,16 @@
-import { memoryLog } from '@leastwise/raftlog'
-import { listSecrets } from '@leastwise/secrets'
+import { memoryLog } from 'leastwise/raftlog'
+import { listSecrets } from 'leastwise/secrets'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { authorityEvents } from '../../../../packages/identity/src/rotation/authority-state.ts'
-import { trustBundleOf } from '../../../../packages/identity/src/rotation/bundles.ts'
-import { rootIdOf } from '../../../../packages/identity/src/rotation/root-id.ts'
+import { authorityEvents } from '../../../../blocks/membership/src/rotation/authority-state.ts'
+import { trustBundleOf } from '../../../../blocks/membership/src/rotation/bundles.ts'
+import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
 import {
   crossed,
   founded,
   foundedOn,
   type TestRoot,
   testRoot,
-} from '../../../../test/identity/support/rotation-support.ts'
+} from '../../../../test/blocks/membership/support/rotation-support.ts'
 import { snapshotEventsOf } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterEvent } from '../../../packages/manager/src/state/cluster-state.ts'
 import { encodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'

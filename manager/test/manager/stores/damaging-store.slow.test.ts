@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { createUnlockKey, openManager, restoreManager } from '@leastwise/cluster'
-import { memoryStore } from '@leastwise/identity/node'
+import { createUnlockKey, openManager, restoreManager } from 'leastwise'
+import { memoryStore } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
 import { DAMAGES, damagingStore } from '../../../../test/support/damaging-store.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'

@@ -1,4 +1,4 @@
-import { etcdLog } from '@leastwise/cluster/etcd'
+import { etcdLog } from 'leastwise/etcd'
 import { expect, it } from 'vitest'
 
 it('etcdLog names the missing field if its tls option uses the Node.js field names "ca", "cert" and "key"', () => {

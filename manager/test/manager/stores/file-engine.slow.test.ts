@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openKeyFile } from '@leastwise/identity/node/parts'
+import { openKeyFile } from 'leastwise/identity/node/parts'
 import {
   createLog,
   fileKeyStore,
@@ -11,12 +11,12 @@ import {
   restoreLog,
   systemRandom,
   writeBackupFile,
-} from '@leastwise/raftlog/node/parts'
-import { createBackup, type LogFiles, RaftLogError, type SealedLog, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/node/parts'
+import { createBackup, type LogFiles, RaftLogError, type SealedLog, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
 import { decodeKeyring, encodeKeyring, openKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
-import { wrapKeyring } from '../../../../test/raftlog/support/stored-forms.ts'
+import { wrapKeyring } from '../../../../test/blocks/log/support/stored-forms.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { createManagerKeys } from '../../../packages/manager/src/keys/manager-keys.ts'

@@ -1,4 +1,4 @@
-import type { TaskStatusUpdate } from '@leastwise/swarm'
+import type { TaskStatusUpdate } from 'leastwise/swarm'
 import { expect, it, onTestFinished } from 'vitest'
 import { createSwarmManager } from '../../../packages/manager/src/server/swarm-manager.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'

@@ -1,4 +1,4 @@
-import { EtcdLogError, type SharedLog } from '@leastwise/raftlog-etcd'
+import { EtcdLogError, type SharedLog } from 'leastwise/raftlog-etcd'
 import { describe, expect, it, vi } from 'vitest'
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'

@@ -1,5 +1,5 @@
-import { clearWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
-import { systemRandom } from '@leastwise/raftlog/node'
+import { clearWrapper, unlockKeyWrapper } from 'leastwise/raftlog'
+import { systemRandom } from 'leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
 import { encodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'
 import { decodeLogMembership, encodeLogMembership } from '../../../packages/manager/src/stores/etcd/own-membership.ts'

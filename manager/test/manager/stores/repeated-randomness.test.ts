@@ -1,4 +1,4 @@
-import { systemRandom } from '@leastwise/base/node'
+import { systemRandom } from 'leastwise/identity/node'
 import { expect, it, vi } from 'vitest'
 import { encryptLastSeenRecords } from '../../../packages/manager/src/nodes/last-seen-file.ts'
 import { decodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'

@@ -1,5 +1,5 @@
-import { systemClock } from '@leastwise/base/node'
-import { memoryLog } from '@leastwise/raftlog'
+import { systemClock } from 'leastwise/identity/node'
+import { memoryLog } from 'leastwise/raftlog'
 import { expect, it, vi } from 'vitest'
 import { EVENT_GENERATION } from '../../../packages/manager/src/state/event-generation.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'

@@ -5,7 +5,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import {
   createCsr,
   formatCertificateChain,
@@ -15,9 +15,9 @@ import {
   parseClusterId,
   parseNodeId,
   type Role,
-} from '@leastwise/identity/parts'
-import type { EtcdClient } from '@leastwise/raftlog-etcd'
-import { createId } from '@leastwise/tokens/parts'
+} from 'leastwise/identity/parts'
+import type { EtcdClient } from 'leastwise/raftlog-etcd'
+import { createId } from 'leastwise/tokens/parts'
 import { expect, it } from 'vitest'
 import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
 import { VERSION } from '../../../packages/contract/src/system/version.ts'

@@ -1,6 +1,6 @@
-import { EtcdLogError } from '@leastwise/raftlog-etcd'
-import { listSecrets, SecretsError, secretByName } from '@leastwise/secrets'
 import * as fc from 'fast-check'
+import { EtcdLogError } from 'leastwise/raftlog-etcd'
+import { listSecrets, SecretsError, secretByName } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import type { ClusterStore } from '../../../packages/manager/src/state/store.ts'

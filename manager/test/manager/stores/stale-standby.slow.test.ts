@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
-import { systemClock } from '@leastwise/identity/node'
+import { systemClock } from 'leastwise/identity/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { testStore } from '../../../../test/support/test-store.ts'
 import { until } from '../../../../test/support/until.ts'

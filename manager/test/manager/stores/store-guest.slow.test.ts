@@ -1,5 +1,5 @@
-import type { Store } from '@leastwise/base/node'
-import type { KeyValueStore } from '@leastwise/raftlog-etcd'
+import type { Store } from 'leastwise/identity/node'
+import type { KeyValueStore } from 'leastwise/raftlog-etcd'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import { testStore } from '../../../../test/support/test-store.ts'

@@ -1,4 +1,4 @@
-import { memoryEtcd, type WriteTurn } from '@leastwise/raftlog-etcd'
+import { memoryEtcd, type WriteTurn } from 'leastwise/raftlog-etcd'
 import { expect, it, onTestFinished } from 'vitest'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import { createWriteTurns } from '../../../packages/manager/src/stores/shared/write-turns.ts'

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
-import type { NodeEvent, NodeOptions, TaskHandler } from '@leastwise/cluster'
-import { createTestbed } from '@leastwise/cluster/testing'
+import type { NodeEvent, NodeOptions, TaskHandler } from 'leastwise'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { until } from '../../../../test/support/until.ts'
 

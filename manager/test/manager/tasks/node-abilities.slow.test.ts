@@ -1,5 +1,5 @@
-import { memoryLog } from '@leastwise/raftlog'
 import * as fc from 'fast-check'
+import { memoryLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../../../test/support/until.ts'
 import {

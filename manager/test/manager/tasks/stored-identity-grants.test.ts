@@ -1,4 +1,4 @@
-import { systemRandom } from '@leastwise/identity/node'
+import { systemRandom } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
 import { emptyCluster, snapshotEventsOf } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'

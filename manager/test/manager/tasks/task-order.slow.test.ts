@@ -1,5 +1,5 @@
-import { createTestbed } from '@leastwise/cluster/testing'
-import { memoryLog } from '@leastwise/raftlog'
+import { memoryLog } from 'leastwise/raftlog'
+import { createTestbed } from 'leastwise/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
 import { emptyCluster, snapshotEventsOf } from '../../../packages/manager/src/state/cluster-decider.ts'

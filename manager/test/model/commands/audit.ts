@@ -1,5 +1,5 @@
-import { verifyAudit } from '@leastwise/cluster'
 import * as fc from 'fast-check'
+import { verifyAudit } from 'leastwise'
 import { expect } from 'vitest'
 import { readRecords } from '../../cluster/support/audit-records.ts'
 import { MARK } from '../model.ts'

@@ -1,5 +1,5 @@
-import type { NewService } from '@leastwise/cluster'
 import * as fc from 'fast-check'
+import type { NewService } from 'leastwise'
 import { expect } from 'vitest'
 import { BROKEN_VERSION } from '../copies.ts'
 import { settle } from '../laws.ts'

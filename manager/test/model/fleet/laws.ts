@@ -1,5 +1,5 @@
 import { rmSync } from 'node:fs'
-import type { ManagerStatus } from '@leastwise/cluster'
+import type { ManagerStatus } from 'leastwise'
 import type { Fleet, Member } from './fleet.ts'
 
 /** When the faults have stopped, or the operator has applied a remedy, each member works again within this time. */

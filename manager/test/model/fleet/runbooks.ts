@@ -1,7 +1,7 @@
 // What the manual asks of the operator of the blocks after a theft. The operator knows only what was stolen, and what
 // the servers and its own machines say.
-import type { CaNode } from '@leastwise/identity/node'
-import type { TokenRecord } from '@leastwise/tokens'
+import type { CaNode } from 'leastwise/identity/node'
+import type { TokenRecord } from 'leastwise/tokens'
 import type { Fleet } from './fleet.ts'
 
 /** A node asks for a list each minute. */

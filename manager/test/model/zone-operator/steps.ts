@@ -1,5 +1,5 @@
-import type { ManagerCalls } from '@leastwise/cluster'
 import * as fc from 'fast-check'
+import type { ManagerCalls } from 'leastwise'
 import { FOREIGN_SECRETS, ZONE, type ZoneWorld } from './world.ts'
 
 interface Step {

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { verifyAudit } from '@leastwise/cluster'
+import { verifyAudit } from 'leastwise'
 import { expect } from 'vitest'
 import { MARK } from '../model.ts'
 import { System } from '../system.ts'

@@ -5,7 +5,7 @@ import {
   formatCertificateChain,
   issueCertificate,
   parseCertificateChain,
-} from '@leastwise/identity'
+} from 'leastwise/identity'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -14,18 +14,18 @@ import {
   serverContextOptions,
   systemClock,
   systemRandom,
-} from '@leastwise/identity/node/parts'
-import { createSessionRegistry, createSwarmRoutes } from '@leastwise/swarm'
-import { createSwarmServer } from '@leastwise/swarm/node'
+} from 'leastwise/identity/node/parts'
+import { createSessionRegistry, createSwarmRoutes } from 'leastwise/swarm'
+import { createSwarmServer } from 'leastwise/swarm/node'
 import { expect, it } from 'vitest'
-import { type Forged, forgeries } from '../../../../test/identity/support/intermediate-forgeries.ts'
+import { type Forged, forgeries } from '../../../../test/blocks/membership/support/intermediate-forgeries.ts'
 import {
   DAY,
   deps,
   type IssuingManager,
   issuingManager,
   withManagers,
-} from '../../../../test/identity/support/intermediate-support.ts'
+} from '../../../../test/blocks/membership/support/intermediate-support.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment, type Namespace } from '../../../../test/peers/support/netns.ts'
 import { until } from '../../../../test/peers/support/until.ts'

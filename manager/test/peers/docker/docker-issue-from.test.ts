@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { managerOfIntermediate } from '@leastwise/identity/internal'
-import { parseCertificateChain } from '@leastwise/identity/parts'
+import { managerOfIntermediate } from '@leastwise/membership/intermediate/intermediate-manager.ts'
+import { parseCertificateChain } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'

@@ -1,4 +1,4 @@
-import type { Task, TaskOutput, TaskState } from '@leastwise/swarm'
+import type { Task, TaskOutput, TaskState } from 'leastwise/swarm'
 import { expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'

@@ -1,5 +1,5 @@
-import { createNodeKey } from '@leastwise/identity/node'
-import { createCsr } from '@leastwise/identity/parts'
+import { createNodeKey } from 'leastwise/identity/node'
+import { createCsr } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
-import { managerOfIntermediate } from '@leastwise/identity/internal'
-import { parseCertificate } from '@leastwise/identity/parts'
+import { managerOfIntermediate } from '@leastwise/membership/intermediate/intermediate-manager.ts'
+import { parseCertificate } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { lacksSoftHsm, softHsm } from '../../../../test/peers/support/softhsm.ts'

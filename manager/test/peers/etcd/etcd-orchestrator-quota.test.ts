@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { etcdClient } from '@leastwise/raftlog-etcd/node'
+import { etcdClient } from 'leastwise/raftlog-etcd/node'
 import { expect, it } from 'vitest'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
 import { type EtcdMembers, startEtcd } from '../../../examples/demo/etcd-members.ts'

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
-import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity/parts'
+import { parseCertificateChain, parseTrustBundle } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { until } from '../../../../test/support/until.ts'

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
-import { createTestbed } from '@leastwise/cluster/testing'
-import { createConsole } from '@leastwise/console'
 import express from 'express'
+import { createConsole } from 'leastwise/console'
+import { createTestbed } from 'leastwise/testing'
 import { expect, it, onTestFinished } from 'vitest'
 
 it("serves the console in Express, with the middleware's request and the path of the mount", async () => {

@@ -1,6 +1,6 @@
 import { createServer } from 'node:http'
-import { createTestbed } from '@leastwise/cluster/testing'
 import express from 'express'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { listenForTest, ORIGIN, send, verdictOf } from '../../cluster/support/proof-support.ts'
 

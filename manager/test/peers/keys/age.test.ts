@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { ageSource } from '@leastwise/cluster/sources'
+import { ageSource } from 'leastwise/sources'
 import { newAgeKey } from '../../../../test/peers/support/age.ts'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'

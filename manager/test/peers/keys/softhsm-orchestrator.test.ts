@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs'
-import { parseCertificate } from '@leastwise/identity/parts'
+import { parseCertificate } from 'leastwise/identity/parts'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { describePeer } from '../../../../test/peers/support/needs.ts'
 import { lacksSoftHsm, type SoftHsm, softHsm } from '../../../../test/peers/support/softhsm.ts'

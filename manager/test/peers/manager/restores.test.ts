@@ -2,18 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import {
-  createUnlockKey,
-  type Manager,
-  type ManagerOptions,
-  openManager,
-  openNode,
-  restoreManager,
-} from '@leastwise/cluster'
-import { etcdLog } from '@leastwise/cluster/etcd'
-import { postgresLog } from '@leastwise/cluster/postgres'
-import { acceptRolledBackLog, memoryAnchor } from '@leastwise/raftlog/parts'
-import { etcdClient } from '@leastwise/raftlog-etcd/node'
+import { createUnlockKey, type Manager, type ManagerOptions, openManager, openNode, restoreManager } from 'leastwise'
+import { etcdLog } from 'leastwise/etcd'
+import { postgresLog } from 'leastwise/postgres'
+import { acceptRolledBackLog, memoryAnchor } from 'leastwise/raftlog/parts'
+import { etcdClient } from 'leastwise/raftlog-etcd/node'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { freePort } from '../../../../test/peers/support/free-port.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'

@@ -1,4 +1,4 @@
-import { POSTGRES_SCHEMA, postgresLog } from '@leastwise/cluster/postgres'
+import { POSTGRES_SCHEMA, postgresLog } from 'leastwise/postgres'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'

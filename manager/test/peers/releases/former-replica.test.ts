@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import * as ours from '@leastwise/cluster'
+import * as ours from 'leastwise'
 import { expect, it } from 'vitest'
 import { formerRelease, lacksFormerRelease } from '../../../../test/peers/support/former-release.ts'
 import { describePeer } from '../../../../test/peers/support/needs.ts'

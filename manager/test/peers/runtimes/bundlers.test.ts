@@ -3,13 +3,13 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { ClusterError, openManager } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
-import { clearWrapper } from '@leastwise/identity/node/internal'
-import { SecretsError } from '@leastwise/secrets'
-import { SwarmError } from '@leastwise/swarm'
-import { createPublisher, directorySource, systemTrust } from '@leastwise/trust/node'
+import { clearWrapper } from '@leastwise/mtls/key-file/key-file.ts'
 import { build } from 'esbuild'
+import { ClusterError, openManager } from 'leastwise'
+import { openAgent } from 'leastwise/agent'
+import { SecretsError } from 'leastwise/secrets'
+import { SwarmError } from 'leastwise/swarm'
+import { createPublisher, directorySource, systemTrust } from 'leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
 import webpack from 'webpack'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
@@ -106,8 +106,8 @@ describe('a minified bundle', () => {
   })
 
   it('of a whole worker has at most 390 kB', async () => {
-    const contents = `export { memoryStore, openIdentity } from '@leastwise/identity/node'
-      export { receiveSecrets } from '@leastwise/secrets/node'`
+    const contents = `export { memoryStore, openIdentity } from 'leastwise/identity/node'
+      export { receiveSecrets } from 'leastwise/secrets/node'`
     const stdin = { contents, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
     expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(390_000)
@@ -120,7 +120,7 @@ describePeer('a bundle with code splitting', needs('openssl'), () => {
     const files = ['-keyout', join(cwd, 'key'), '-out', join(cwd, 'csr')]
     await openssl(...'req -new -newkey rsa:2048 -nodes -subj /CN=a'.split(' '), ...files)
     const contents = `import { readFileSync } from 'node:fs'
-      import { memoryStore, openCa } from '@leastwise/identity/node'
+      import { memoryStore, openCa } from 'leastwise/identity/node'
       const ca = await openCa({ store: memoryStore(), rsa: true })
       console.log(await ca.sign(readFileSync('csr', 'utf8'), { role: 'worker', nodeId: 'n'.repeat(25) }))
       await ca.close()`

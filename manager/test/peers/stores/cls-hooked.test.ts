@@ -1,5 +1,5 @@
-import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { memoryStore } from '@leastwise/identity/node'
+import { createUnlockKey, openManager } from 'leastwise'
+import { memoryStore } from 'leastwise/identity/node'
 import { it } from 'vitest'
 import { CLS_HOOKED, watchUsers } from '../../../../test/peers/support/cls-hooked.ts'
 import { useProject } from '../../../../test/peers/support/store-project.ts'

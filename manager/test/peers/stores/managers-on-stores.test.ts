@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { POSTGRES_SCHEMA, postgresLog } from '@leastwise/cluster/postgres'
+import { createUnlockKey, openManager } from 'leastwise'
+import { POSTGRES_SCHEMA, postgresLog } from 'leastwise/postgres'
 import {
   type MongoHandle,
   mongoStore,
@@ -12,11 +12,11 @@ import {
   type SqlStoreOptions,
   sqliteStore,
   storeTables,
-} from '@leastwise/cluster/stores'
+} from 'leastwise/stores'
 import { createPool } from 'mysql2/promise'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { closedAtEnd } from '../../../../test/identity/blocks/support.ts'
+import { closedAtEnd } from '../../../../test/blocks/machine/support.ts'
 import { startMariadb } from '../../../../test/peers/support/mariadb.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { startPostgres, type TestPostgres } from '../../../../test/peers/support/postgres.ts'

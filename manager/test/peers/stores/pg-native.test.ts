@@ -1,4 +1,4 @@
-import { createUnlockKey, openManager } from '@leastwise/cluster'
+import { createUnlockKey, openManager } from 'leastwise'
 import { expect, it } from 'vitest'
 import { describePgNative } from '../../../../test/peers/support/pg-native.ts'
 

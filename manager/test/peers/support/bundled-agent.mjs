@@ -1,5 +1,5 @@
 // An agent for a bundler. It joins through a tunnel, proves a request, reads its secrets, and renders a YAML template.
-import { openAgent } from '@leastwise/cluster/agent'
+import { openAgent } from 'leastwise/agent'
 
 async function main([origin, token]) {
   const agent = await openAgent({ directory: 'agent', managers: [`${origin}/leastwise`], token, multiProcess: true })

@@ -1,4 +1,4 @@
-import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
+import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
 
 const options = { directory: 'journal', unlockKey: generateUnlockKey(), initial: 0, evolve: (sum, n) => sum + n }
 const journal = await openJournal(options)

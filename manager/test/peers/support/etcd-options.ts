@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { EtcdLogOptions } from '@leastwise/cluster/etcd'
+import type { EtcdLogOptions } from 'leastwise/etcd'
 
 /** What the arguments of a manager's command line say, as options. */
 export function etcdOptions(args: readonly string[]): EtcdLogOptions {

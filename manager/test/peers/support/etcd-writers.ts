@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import type { EtcdClientOptions } from '@leastwise/raftlog-etcd/node'
+import type { EtcdClientOptions } from 'leastwise/raftlog-etcd/node'
 import { program } from '../../../../test/peers/support/needs.ts'
 import type { AppendCall, Call, ReadCall } from '../../raftlog-etcd/history.ts'
 
@@ -25,8 +25,8 @@ export interface WriterPlace {
 // before it begins, and how it ended. The clock is that of the machine since it started: one for all processes.
 const WRITER = `
   import { writeSync } from 'node:fs'
-  import { openMemberKey } from '@leastwise/raftlog-etcd'
-  import { etcdClient, openEtcdLog } from '@leastwise/raftlog-etcd/node'
+  import { openMemberKey } from 'leastwise/raftlog-etcd'
+  import { etcdClient, openEtcdLog } from 'leastwise/raftlog-etcd/node'
   const { clusterId, logId, memberId, secretKey, client, name } = JSON.parse(process.env.LEASTWISE_WRITER)
   const moment = () => Number(process.hrtime.bigint())
   const say = (line) => writeSync(1, JSON.stringify(line) + '\\n')

@@ -47,7 +47,7 @@ async function importModuleDynamically(specifier, from) {
 }
 
 const load = async (specifier) => (await importModuleDynamically(specifier, { identifier: import.meta.url })).namespace
-const leastwise = await load('@leastwise/cluster')
+const leastwise = await load('leastwise')
 const { useCluster, useJournal, useOnePort } = await load('./anywhere.mjs')
 const [, , directory] = process.argv
 console.log(

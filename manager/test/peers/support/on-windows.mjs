@@ -1,8 +1,8 @@
 // Runs with Node for Windows, and prints what it has seen. With the argument `killed` it opens everything and is killed.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
-import * as leastwise from '@leastwise/cluster'
-import { connectManager } from '@leastwise/cluster/operator'
+import * as leastwise from 'leastwise'
+import { connectManager } from 'leastwise/operator'
 import { useCluster, useJournal, useOnePort } from './anywhere.mjs'
 
 async function openAll() {

@@ -10,7 +10,7 @@ import {
   openManager,
   openNode,
   runWithSecrets,
-} from '@leastwise/cluster'
+} from 'leastwise'
 
 const directory = process.argv[2]
 const seen = {}

@@ -1,7 +1,7 @@
 // Opens an agent and a node on a Linux machine whose shared memory cannot be written, and prints what their tasks did.
 import { join } from 'node:path'
-import { openManager, openNode } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
+import { openManager, openNode } from 'leastwise'
+import { openAgent } from 'leastwise/agent'
 
 const directory = process.argv[2]
 const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })

@@ -1,4 +1,4 @@
-import { type PostgresLogOptions, postgresLog } from '@leastwise/cluster/postgres'
+import { type PostgresLogOptions, postgresLog } from 'leastwise/postgres'
 import type { TestPostgres } from '../../../../test/peers/support/postgres.ts'
 import { replicasIn } from '../../support/replicas.ts'
 

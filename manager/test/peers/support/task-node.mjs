@@ -1,5 +1,5 @@
 // Does for the ready-made worker what `task-worker.mjs` does for the blocks.
-import { openManager, openNode } from '@leastwise/cluster'
+import { openManager, openNode } from 'leastwise'
 
 const { jobs } = JSON.parse(process.argv[2])
 const [outputs, warnings] = [{}, []]

@@ -7,11 +7,11 @@ import https from 'node:https'
 import { createRequire, syncBuiltinESMExports } from 'node:module'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { openManager } from '@leastwise/cluster'
-import { connectManager, createIdentityFile } from '@leastwise/cluster/operator'
-import { vaultSource } from '@leastwise/cluster/sources'
-import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+import { openManager } from 'leastwise'
+import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { connectManager, createIdentityFile } from 'leastwise/operator'
+import { vaultSource } from 'leastwise/sources'
+import { openJoinTokens } from 'leastwise/tokens/node'
 
 async function listen(server) {
   await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -1,7 +1,7 @@
 // A process that changes a manager on a store with faults, until it is killed. It prints each acknowledged change.
 import { writeSync } from 'node:fs'
-import { openManager } from '@leastwise/cluster'
-import { mysqlStore, sqliteStore } from '@leastwise/cluster/stores'
+import { openManager } from 'leastwise'
+import { mysqlStore, sqliteStore } from 'leastwise/stores'
 
 const { STORE_PLACE: place, UNLOCK_KEY: unlockKey } = process.env
 const real = place.startsWith('mysql:')

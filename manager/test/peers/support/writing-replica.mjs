@@ -1,7 +1,7 @@
 // A replica that creates secrets until it is killed. It prints the name of each acknowledged one.
 import { writeSync } from 'node:fs'
-import { openManager } from '@leastwise/cluster'
-import { postgresLog } from '@leastwise/cluster/postgres'
+import { openManager } from 'leastwise'
+import { postgresLog } from 'leastwise/postgres'
 
 const { DATABASE_URL: connectionString, UNLOCK_KEY: unlockKey } = process.env
 const manager = await openManager({ log: postgresLog({ connectionString }), unlockKey, listen: '127.0.0.1:0' })

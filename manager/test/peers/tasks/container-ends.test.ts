@@ -1,6 +1,6 @@
 import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { connectManager } from '@leastwise/cluster/operator'
+import { connectManager } from 'leastwise/operator'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { startRegistry } from '../../../../test/peers/support/image-servers.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'

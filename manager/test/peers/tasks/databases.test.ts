@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
+import { type Manager, type Node, openManager, openNode } from 'leastwise'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
 import { until } from '../../../../test/support/until.ts'

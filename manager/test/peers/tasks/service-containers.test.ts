@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { connectManager } from '@leastwise/cluster/operator'
+import { connectManager } from 'leastwise/operator'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import type { ConnectionOptions } from 'node:tls'
-import { clientContextOptions } from '@leastwise/identity/node/parts'
+import { clientContextOptions } from 'leastwise/identity/node/parts'
 import { frame } from '../../../../test/support/broken-frames.ts'
 import { LogBroker } from '../../../packages/swarm/src/gen/docker/swarmkit/v1/log_broker_pb.ts'
 import { Metadata } from '../../../packages/swarm/src/gen/leastwise/v1/metadata_pb.ts'

@@ -1,5 +1,5 @@
 import type { ClientHttp2Session } from 'node:http2'
-import { clientContextOptions, systemClock } from '@leastwise/identity/node/parts'
+import { clientContextOptions, systemClock } from 'leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { field, openCall, rawCall, rawHttp2 } from '../../support/swarm-raw.ts'
 import { type RunningManager, startManager } from '../../support/swarm-server.ts'

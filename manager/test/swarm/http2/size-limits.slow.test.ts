@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { createServer } from 'node:tls'
-import { serverContextOptions } from '@leastwise/identity/node/parts'
+import { serverContextOptions } from 'leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { block, frame } from '../../../../test/support/broken-frames.ts'
 import { until } from '../../../../test/support/until.ts'

@@ -1,17 +1,13 @@
 import { BlockList, createServer, isIP, isIPv6 } from 'node:net'
 import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import {
-  type AddressClass,
-  classifyAddress,
-  isClosedAddress,
-} from '../../../packages/identity/src/extras/bind-guard/classify.ts'
+import { type AddressClass, classifyAddress, isClosedAddress } from '../../../packages/swarm/src/bind-guard/classify.ts'
 import {
   dangerouslyExposeManagerToTheInternet,
   guardAddress,
   guardedListen,
   isExposedConnection,
-} from '../../../packages/identity/src/node/extras/bind-guard/bind-guard.ts'
+} from '../../../packages/swarm/src/node/bind-guard/bind-guard.ts'
 
 const CASES: readonly (readonly [string, AddressClass | null])[] = [
   ['127.0.0.1', 'loopback'],

@@ -10,15 +10,15 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node/parts'
-import { createCsr } from '@leastwise/identity/parts'
-import { ACCESS_TABLE } from '@leastwise/swarm'
-import { createSwarmServer } from '@leastwise/swarm/node'
+} from 'leastwise/identity/node/parts'
+import { createCsr } from 'leastwise/identity/parts'
+import { ACCESS_TABLE } from 'leastwise/swarm'
+import { createSwarmServer } from 'leastwise/swarm/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { guardedListen } from '../../../../packages/identity/src/node/extras/bind-guard/bind-guard.ts'
-import { issueOperatorCertificate } from '../../../../packages/identity/src/operator/issue-operator.ts'
-import { identityOf } from '../../../../test/identity/support/tls-support.ts'
+import { issueOperatorCertificate } from '../../../../blocks/membership/src/operator/issue-operator.ts'
+import { identityOf } from '../../../../test/blocks/mtls/support/tls-support.ts'
 import { testCluster, testNodeId } from '../../../../test/support/test-authority.ts'
+import { guardedListen } from '../../../packages/swarm/src/node/bind-guard/bind-guard.ts'
 
 it('no service for nodes accepts an operator, not even an anonymous service', async () => {
   const cluster = await testCluster()

@@ -1,3 +1,4 @@
+import * as fc from 'fast-check'
 import {
   type AuthorityCommand,
   type Certificate,
@@ -8,22 +9,12 @@ import {
   membership,
   type RotationMember,
   type RotationMembers,
-} from '@leastwise/identity/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/parts'
 import { beforeAll, expect, it } from 'vitest'
-import {
-  createRotationRoster,
-  type RotationRoster,
-} from '../../../packages/identity/src/extras/phased-rotation/roster.ts'
-import {
-  countBehind,
-  evictionsDue,
-  stragglersOf,
-} from '../../../packages/identity/src/extras/phased-rotation/stragglers.ts'
-import { membershipEvents } from '../../../packages/identity/src/membership/membership.ts'
-import { listNodes, nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
-import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
-import { testCluster, testNodeId } from '../../support/test-authority.ts'
+import { membershipEvents } from '../../../../blocks/membership/src/membership/membership.ts'
+import { listNodes, nodeOf } from '../../../../blocks/membership/src/membership/membership-state.ts'
+import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
+import { countBehind, evictionsDue, stragglersOf } from '../../../../blocks/membership/src/rotation/stragglers.ts'
 import {
   calm,
   crossed,
@@ -38,7 +29,9 @@ import {
   strain,
   type TestRoot,
   testRoot,
-} from '../support/rotation-support.ts'
+} from '../../../../test/blocks/membership/support/rotation-support.ts'
+import { testCluster, testNodeId } from '../../../../test/support/test-authority.ts'
+import { createRotationRoster, type RotationRoster } from '../../../packages/swarm/src/phased-rotation/roster.ts'
 
 const START = Date.UTC(2026, 11, 1)
 const NODES = 6

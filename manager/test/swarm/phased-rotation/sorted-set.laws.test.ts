@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { createSortedSet } from '../../../packages/identity/src/extras/phased-rotation/sorted-set.ts'
+import { createSortedSet } from '../../../packages/swarm/src/phased-rotation/sorted-set.ts'
 
 const numbers = (a: number, b: number): number => a - b
 

@@ -1,6 +1,6 @@
 import { createSecureServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
-import { type ClusterId, createCsr, formatCertificateChain, issueCertificate, type Role } from '@leastwise/identity'
+import { type ClusterId, createCsr, formatCertificateChain, issueCertificate, type Role } from 'leastwise/identity'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -8,7 +8,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import { onTestFinished } from 'vitest'
 import { type TestCluster, testNodeId } from '../../../../test/support/test-authority.ts'
 

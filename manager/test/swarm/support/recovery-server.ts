@@ -7,7 +7,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Membership,
   type MembershipCommand,
@@ -18,11 +18,11 @@ import {
   type Recoveries,
   type RecoveryCommand,
   recoveries,
-} from '@leastwise/identity/parts'
-import { createSessionRegistry, createSwarmRoutes, type NodeCredentials, type SwarmManager } from '@leastwise/swarm'
-import { createSwarmServer } from '@leastwise/swarm/node'
+} from 'leastwise/identity/parts'
+import { createSessionRegistry, createSwarmRoutes, type NodeCredentials, type SwarmManager } from 'leastwise/swarm'
+import { createSwarmServer } from 'leastwise/swarm/node'
 import { onTestFinished } from 'vitest'
-import { createRecoveryChallenges } from '../../../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
+import { createRecoveryChallenges } from '../../../../blocks/membership/src/recovery/recovery-challenge.ts'
 import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
 import { type TestCluster, type TestNodeOptions, testCluster } from '../../../../test/support/test-authority.ts'
 import { type FakeManager, fakeManager } from '../../support/swarm-fake.ts'

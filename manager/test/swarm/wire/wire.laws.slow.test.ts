@@ -1,4 +1,5 @@
 import { fromBinary, toBinary } from '@bufbuild/protobuf'
+import * as fc from 'fast-check'
 import type {
   AssignmentChange,
   ContainerSpec,
@@ -7,8 +8,7 @@ import type {
   Task,
   TaskState,
   TaskStatusUpdate,
-} from '@leastwise/swarm'
-import * as fc from 'fast-check'
+} from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import {
   AssignmentsMessageSchema,

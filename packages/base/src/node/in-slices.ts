@@ -1,4 +1,4 @@
-import { nextTurn } from '../pauses.ts'
+import { nextTurn } from './pauses.ts'
 
 const SLICE_MS = 8
 

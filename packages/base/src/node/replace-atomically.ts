@@ -4,7 +4,7 @@
 import { closeSync, constants, openSync } from 'node:fs'
 import { open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { isWindows, syncDescriptor, syncFile } from '../platform.ts'
+import { isWindows, syncDescriptor, syncFile } from './platform.ts'
 
 /**
  * A file that is open for writing. Each method is a separate step, so that tests can simulate a power failure between

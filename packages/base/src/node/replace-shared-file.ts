@@ -14,7 +14,7 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { errorCodeOf } from '../../errors/coded-errors.ts'
+import { errorCodeOf } from '../errors/coded-errors.ts'
 import { type FileSteps, replaceAtomically, systemFileSteps } from './replace-atomically.ts'
 
 /** The operations that {@link replaceSharedFile} uses. */

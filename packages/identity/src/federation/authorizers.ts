@@ -1,6 +1,6 @@
 import { readField } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
-import { type SpiffeId, spiffePathOf, type TrustDomain, trustDomainOf } from '../../spiffe/spiffe-id.ts'
+import { IdentityError } from '../errors.ts'
+import { type SpiffeId, spiffePathOf, type TrustDomain, trustDomainOf } from '../spiffe/spiffe-id.ts'
 
 /** A verified peer with its SPIFFE ID, which is all that a {@link SpiffeAuthorizer} reads. */
 export interface SpiffePeer {

@@ -8,13 +8,13 @@ import {
   parseStrictJson,
   type StrictJson,
 } from '@leastwise/base'
-import { readRsaKey, skipPublicKey } from '../../certificate/algorithms.ts'
-import { type Certificate, parseCertificate, withFields } from '../../certificate/certificate.ts'
-import { CERTIFICATE_REFUSAL } from '../../certificate/certificate-layout.ts'
-import { maySign } from '../../certificate/issuer-rules.ts'
-import { openDer } from '../../der/reader.ts'
-import { IdentityError } from '../../errors.ts'
-import { CURVES, ED25519_KEY_BYTES } from '../../key-types.ts'
+import { readRsaKey, skipPublicKey } from '../certificate/algorithms.ts'
+import { type Certificate, parseCertificate, withFields } from '../certificate/certificate.ts'
+import { CERTIFICATE_REFUSAL } from '../certificate/certificate-layout.ts'
+import { maySign } from '../certificate/issuer-rules.ts'
+import { openDer } from '../der/reader.ts'
+import { IdentityError } from '../errors.ts'
+import { CURVES, ED25519_KEY_BYTES } from '../key-types.ts'
 
 /** The roots for the X509-SVIDs of one trust domain. */
 export interface SpiffeBundle {

@@ -1,11 +1,11 @@
 import { copyData, readPureOptions, STRING } from '@leastwise/base'
-import type { Certificate } from '../../certificate/certificate.ts'
-import { IdentityError } from '../../errors.ts'
-import { readCommand } from '../../helpers/read-command.ts'
-import { ROOTS, TIME, TRUST_DOMAIN } from '../../helpers/rules.ts'
-import type { Decider } from '../../ports.ts'
-import { mayVouchFor } from '../../spiffe/signing-rule.ts'
-import type { TrustDomain } from '../../spiffe/spiffe-id.ts'
+import type { Certificate } from '../certificate/certificate.ts'
+import { IdentityError } from '../errors.ts'
+import { readCommand } from '../helpers/read-command.ts'
+import { ROOTS, TIME, TRUST_DOMAIN } from '../helpers/rules.ts'
+import type { Decider } from '../ports.ts'
+import { mayVouchFor } from '../spiffe/signing-rule.ts'
+import type { TrustDomain } from '../spiffe/spiffe-id.ts'
 import { formatSpiffeBundle, parseSpiffeBundle, type SpiffeBundle } from './bundle.ts'
 
 /** The current bundle of another trust domain. Its roots are trusted only for SPIFFE IDs of that domain. */

@@ -1,13 +1,13 @@
 import { checkEpochMs, type Rules, readOptions, STRING } from '@leastwise/base'
-import { URI } from '../../certificate/alt-names.ts'
-import type { Certificate } from '../../certificate/certificate.ts'
-import { CLIENT_AUTH, SERVER_AUTH } from '../../certificate/extensions.ts'
-import { COMMON_NAME, nameOf } from '../../certificate/name.ts'
-import { encodeText } from '../../der/writer.ts'
-import { MILLISECONDS, SPIFFE_ID } from '../../helpers/rules.ts'
-import { type Authority, compiledOf } from '../../issuing/authority.ts'
-import { type IssueOptions, readIssueOptions, withinIssuer } from '../../issuing/issue.ts'
-import { periodAround } from '../../issuing/lifetime.ts'
+import { URI } from '../certificate/alt-names.ts'
+import type { Certificate } from '../certificate/certificate.ts'
+import { CLIENT_AUTH, SERVER_AUTH } from '../certificate/extensions.ts'
+import { COMMON_NAME, nameOf } from '../certificate/name.ts'
+import { encodeText } from '../der/writer.ts'
+import { MILLISECONDS, SPIFFE_ID } from '../helpers/rules.ts'
+import { type Authority, compiledOf } from '../issuing/authority.ts'
+import { type IssueOptions, readIssueOptions, withinIssuer } from '../issuing/issue.ts'
+import { periodAround } from '../issuing/lifetime.ts'
 import {
   drawSerial,
   encodeAltNames,
@@ -16,9 +16,9 @@ import {
   KEY_ID_BYTES,
   SIGNING_ALONE,
   signCertificate,
-} from '../../issuing/new-certificate.ts'
-import { type Csr, toCsr, verifyCsr } from '../../request/csr.ts'
-import { type SpiffeId, spiffePathOf } from '../../spiffe/spiffe-id.ts'
+} from '../issuing/new-certificate.ts'
+import { type Csr, toCsr, verifyCsr } from '../request/csr.ts'
+import { type SpiffeId, spiffePathOf } from '../spiffe/spiffe-id.ts'
 
 /** The content of a workload's certificate. No part of it comes from the request. */
 export interface SvidGrant {

@@ -2,8 +2,8 @@
 // a conversion can cost more than the signature itself.
 
 import { createPublicKey, type JsonWebKeyInput, KeyObject, webcrypto } from 'node:crypto'
-import { CURVES, ED25519_KEY_BYTES, type NodeKeyType } from '../../key-types.ts'
-import type { VerificationKey } from '../../ports.ts'
+import { CURVES, ED25519_KEY_BYTES, type NodeKeyType } from '../key-types.ts'
+import type { VerificationKey } from '../ports.ts'
 
 const base64url = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64url')

@@ -11,10 +11,10 @@ import {
   type webcrypto,
 } from 'node:crypto'
 import { checkOneOf, copyBytes } from '@leastwise/base'
-import { canSign, signatureAlgorithmOf } from '../../certificate/algorithms.ts'
-import { IdentityError } from '../../errors.ts'
-import { CURVES, type KeyType, MIN_RSA_BYTES, type NodeKeyType, type SignatureAlgorithm } from '../../key-types.ts'
-import type { Signer, SyncSignatureVerifier, VerificationKey } from '../../ports.ts'
+import { canSign, signatureAlgorithmOf } from '../certificate/algorithms.ts'
+import { IdentityError } from '../errors.ts'
+import { CURVES, type KeyType, MIN_RSA_BYTES, type NodeKeyType, type SignatureAlgorithm } from '../key-types.ts'
+import type { Signer, SyncSignatureVerifier, VerificationKey } from '../ports.ts'
 import { encodePublicJwk, importPoint, importPublicKey, publicKeyInput } from './public-key.ts'
 
 /** A {@link Signer} whose key is in this process, so that it signs synchronously. */

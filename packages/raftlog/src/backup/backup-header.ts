@@ -1,9 +1,9 @@
 import { byteCursor, concatBytes, shortText, u8, u32, u64 } from '@leastwise/base'
-import { MAX_INDEX, type Position } from '../../entry.ts'
-import { RaftLogError, unsupportedVersion } from '../../errors.ts'
-import { isLogId } from '../../format/file-header.ts'
-import { isWrapperId } from '../../keys/keyring.ts'
-import type { CipherSuite } from '../../ports.ts'
+import { MAX_INDEX, type Position } from '../entry.ts'
+import { RaftLogError, unsupportedVersion } from '../errors.ts'
+import { isLogId } from '../format/file-header.ts'
+import { isWrapperId } from '../keys/keyring.ts'
+import type { CipherSuite } from '../ports.ts'
 
 /** The unencrypted header of a backup. It can be read without the backup's key, but only that key authenticates it. */
 export interface BackupHeader {

@@ -1,10 +1,10 @@
 // A backup is a header, a row of encrypted parts, and a trailer with the digest of both.
 
 import { concatBytes, equalBytes, u32, u64 } from '@leastwise/base'
-import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../../entry.ts'
-import { RaftLogError } from '../../errors.ts'
-import { TAG_BYTES } from '../../format/file-header.ts'
-import type { Aead, CipherSuite, Digest } from '../../ports.ts'
+import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
+import { RaftLogError } from '../errors.ts'
+import { TAG_BYTES } from '../format/file-header.ts'
+import type { Aead, CipherSuite, Digest } from '../ports.ts'
 
 // Specification: backup parts
 //   type | part | count | index | body

@@ -10,14 +10,14 @@ import {
   STRING,
   toBytes,
 } from '@leastwise/base'
-import type { SealedLog } from '../../contract/sealed-log.ts'
-import { type Entry, MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES, type Position, type Snapshot } from '../../entry.ts'
-import { isLogId } from '../../format/file-header.ts'
-import type { HardState } from '../../format/hard-state.ts'
-import { checkWrapper, isClear } from '../../keys/key-wrapper.ts'
-import { decodeKeyring } from '../../keys/keyring.ts'
-import { ANY_NUMBER, BIGINT, KEYS, RANDOM, SIGNAL, SUITE, WRAPPER } from '../../port-rules.ts'
-import type { CipherSuite, KeyStore, KeyWrapper, RandomSource } from '../../ports.ts'
+import type { SealedLog } from '../contract/sealed-log.ts'
+import { type Entry, MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES, type Position, type Snapshot } from '../entry.ts'
+import { isLogId } from '../format/file-header.ts'
+import type { HardState } from '../format/hard-state.ts'
+import { checkWrapper, isClear } from '../keys/key-wrapper.ts'
+import { decodeKeyring } from '../keys/keyring.ts'
+import { ANY_NUMBER, BIGINT, KEYS, RANDOM, SIGNAL, SUITE, WRAPPER } from '../port-rules.ts'
+import type { CipherSuite, KeyStore, KeyWrapper, RandomSource } from '../ports.ts'
 import { BACKUP_ID_BYTES, BACKUP_VERSION, type BackupHeader, encodeBackupHeader } from './backup-header.ts'
 import {
   BACKUP_KEY_BYTES,

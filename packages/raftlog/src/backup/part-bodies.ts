@@ -1,8 +1,8 @@
 // The plain bodies of a backup's parts. The table "backup parts" in `backup-part.ts` has their layout.
 
 import { byteCursor, concatBytes, shortText, u8, u16, u32, u64 } from '@leastwise/base'
-import type { Entry } from '../../entry.ts'
-import { decodeHardState, encodeHardState, type HardState } from '../../format/hard-state.ts'
+import type { Entry } from '../entry.ts'
+import { decodeHardState, encodeHardState, type HardState } from '../format/hard-state.ts'
 import { malformed } from './backup-header.ts'
 import { PART_ENTRY_BYTES, type PartHead } from './backup-part.ts'
 

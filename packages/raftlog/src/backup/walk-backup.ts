@@ -1,8 +1,8 @@
 import { concatBytes, equalBytes, unwrapOwnKey } from '@leastwise/base'
-import { type Entry, MAX_FRAME_ENTRIES, MAX_SNAPSHOT_BYTES } from '../../entry.ts'
-import { RaftLogError } from '../../errors.ts'
-import { TAG_BYTES } from '../../format/file-header.ts'
-import type { Aead, CipherSuite, KeyWrapper } from '../../ports.ts'
+import { type Entry, MAX_FRAME_ENTRIES, MAX_SNAPSHOT_BYTES } from '../entry.ts'
+import { RaftLogError } from '../errors.ts'
+import { TAG_BYTES } from '../format/file-header.ts'
+import type { Aead, CipherSuite, KeyWrapper } from '../ports.ts'
 import { type BackupHeader, decodeBackupHeader, HEADER_START_BYTES, headerLength, malformed } from './backup-header.ts'
 import {
   BACKUP_KEY_BYTES,

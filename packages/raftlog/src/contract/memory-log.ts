@@ -1,4 +1,6 @@
 import { isThenable, lendFields } from '@leastwise/base'
+import type { Entry, Snapshot } from '../entry.ts'
+import type { HardState } from '../format/hard-state.ts'
 import {
   checkAt,
   checkCompaction,
@@ -14,7 +16,9 @@ import {
   settledIndex,
   toLastIndex,
   withTrueTerm,
-} from '../contract/append-rules.ts'
+} from './append-rules.ts'
+import { flatten } from './flatten.ts'
+import { copyState } from './own-copies.ts'
 import {
   type EntryRange,
   readAppendOptions,
@@ -22,11 +26,7 @@ import {
   readInstallOptions,
   readRotationOptions,
   type SealedLog,
-} from '../contract/sealed-log.ts'
-import type { Entry, Snapshot } from '../entry.ts'
-import type { HardState } from '../format/hard-state.ts'
-import { flatten } from './flatten.ts'
-import { copyState } from './own-copies.ts'
+} from './sealed-log.ts'
 
 const withOwnBytes = ({ index, term, data }: Snapshot): Entry => ({ index, term, data: new Uint8Array(data) })
 

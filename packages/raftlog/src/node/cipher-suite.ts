@@ -4,8 +4,8 @@ import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync } from 'nod
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import { crc32 } from 'node:zlib'
 import { checkBytes } from '@leastwise/base'
-import { systemDigest } from '@leastwise/base/node'
-import type { Aead, CipherSuite } from '../../ports.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import type { Aead, CipherSuite } from '../ports.ts'
 
 const CIPHER = 'aes-256-gcm'
 const KEY_BYTES = 32

@@ -2,11 +2,11 @@ import { hash } from 'node:crypto'
 import type { Stats } from 'node:fs'
 import { lstat } from 'node:fs/promises'
 import { checkBytes, checkString } from '@leastwise/base'
-import { hasModeBits } from '@leastwise/base/node'
-import { RaftLogError } from '../../errors.ts'
-import type { KeyStore } from '../../ports.ts'
-import { readSmallFile, replaceSmallFile } from '../disk/small-file.ts'
-import { ifThere } from '../disk/system-error.ts'
+import { hasModeBits } from '@leastwise/base/node/platform.ts'
+import { RaftLogError } from '../errors.ts'
+import type { KeyStore } from '../ports.ts'
+import { readSmallFile, replaceSmallFile } from './small-file.ts'
+import { ifThere } from './system-error.ts'
 
 const OTHERS = 0o077
 // Large enough for a key ring with two wrapped keys of the maximum size, and their ids.

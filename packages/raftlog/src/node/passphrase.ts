@@ -16,13 +16,13 @@ import {
   readOptions,
   u32,
 } from '@leastwise/base'
-import { systemRandom } from '@leastwise/base/node'
-import { RaftLogError } from '../../../errors.ts'
-import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox, sealBox } from '../../../keys/secretbox.ts'
-import { onKeyCopy } from '../../../log/own-copies.ts'
-import { ANY_NUMBER, RANDOM } from '../../../port-rules.ts'
-import type { KeyWrapper, RandomSource } from '../../../ports.ts'
-import { nodeCipherSuite } from '../../keys/cipher-suite.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { onKeyCopy } from '../contract/own-copies.ts'
+import { RaftLogError } from '../errors.ts'
+import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox, sealBox } from '../keys/secretbox.ts'
+import { ANY_NUMBER, RANDOM } from '../port-rules.ts'
+import type { KeyWrapper, RandomSource } from '../ports.ts'
+import { nodeCipherSuite } from './cipher-suite.ts'
 
 /**
  * The key of an option of {@link passphraseWrapper} that allows a scrypt cost below the minimum. It is meant for tests,

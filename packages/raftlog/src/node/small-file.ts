@@ -3,7 +3,7 @@
 import { constants, type Stats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { checkBytes, copyBytes } from '@leastwise/base'
-import { replaceSharedFile, type SharedFileOutcome } from '@leastwise/base/node'
+import { replaceSharedFile, type SharedFileOutcome } from '@leastwise/base/node/replace-shared-file.ts'
 import { guarded, ifThere } from './system-error.ts'
 
 /**

@@ -1,6 +1,6 @@
-import { systemRandom } from '@leastwise/base/node'
-import { createWebCryptoWrapper, type WebCryptoWrapperOptions } from '../../../extras/key-wrappers/web-crypto.ts'
-import type { KeyWrapper } from '../../../ports.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import type { KeyWrapper } from '../ports.ts'
+import { createWebCryptoWrapper, type WebCryptoWrapperOptions } from '../wrappers/web-crypto.ts'
 
 /**
  * Creates a key wrapper that encrypts keys with an AES key of a Web Crypto provider. Usually that AES key is in a

@@ -1,5 +1,5 @@
 import { checkBytes, concatBytes } from '@leastwise/base'
-import { webDigest } from '@leastwise/base/web'
+import { webDigest } from '@leastwise/base/web/digest.ts'
 import { gcm } from '@noble/ciphers/aes.js'
 import { hkdf } from '@noble/hashes/hkdf.js'
 import { sha256 } from '@noble/hashes/sha2.js'

@@ -1,5 +1,5 @@
 import { concatBytes } from '@leastwise/base'
-import { hash512 } from '../../keys/secretbox.ts'
+import { hash512 } from '../keys/secretbox.ts'
 
 const text = new TextEncoder()
 

@@ -1,6 +1,6 @@
 // Shamir's secret sharing over GF(2^8) ("How to share a secret", 1979).
 
-import type { RandomSource } from '../../ports.ts'
+import type { RandomSource } from '../ports.ts'
 
 /** One share of a secret. `y` has one value for each byte of the secret: its polynomial at `x`, which is never 0. */
 export interface Point {

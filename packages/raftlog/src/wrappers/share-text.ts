@@ -1,8 +1,8 @@
 // The text of a share: `LWSHARE-1-<k>of<n>-<index>-<set id>-<value>-<check>`. The last three fields are in base 36.
 
 import { checkString, decodeBase36, encodeBase36 } from '@leastwise/base'
-import { RaftLogError } from '../../errors.ts'
-import { UNLOCK_KEY_BYTES } from '../../keys/key-wrapper.ts'
+import { RaftLogError } from '../errors.ts'
+import { UNLOCK_KEY_BYTES } from '../keys/key-wrapper.ts'
 import { labelledHash } from './labelled-hash.ts'
 import type { Point } from './shamir.ts'
 

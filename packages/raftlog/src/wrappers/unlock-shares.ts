@@ -1,8 +1,8 @@
 import { concatBytes, equalBytes, type Rules, readOptions } from '@leastwise/base'
-import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
-import { checkUnlockKey, UNLOCK_KEY_BYTES } from '../../keys/key-wrapper.ts'
-import { ANY_NUMBER, RANDOM } from '../../port-rules.ts'
-import type { RandomSource } from '../../ports.ts'
+import { RaftLogError, type RaftLogErrorCode } from '../errors.ts'
+import { checkUnlockKey, UNLOCK_KEY_BYTES } from '../keys/key-wrapper.ts'
+import { ANY_NUMBER, RANDOM } from '../port-rules.ts'
+import type { RandomSource } from '../ports.ts'
 import { labelledHash } from './labelled-hash.ts'
 import { polynomialThrough, splitBytes } from './shamir.ts'
 import {

@@ -12,11 +12,11 @@ import {
   u8,
   u32,
 } from '@leastwise/base'
-import { RaftLogError } from '../../errors.ts'
-import { TAG_BYTES } from '../../format/file-header.ts'
-import { MAX_WRAPPED_BYTES } from '../../keys/keyring.ts'
-import { RANDOM } from '../../port-rules.ts'
-import type { KeyWrapper, RandomSource } from '../../ports.ts'
+import { RaftLogError } from '../errors.ts'
+import { TAG_BYTES } from '../format/file-header.ts'
+import { MAX_WRAPPED_BYTES } from '../keys/keyring.ts'
+import { RANDOM } from '../port-rules.ts'
+import type { KeyWrapper, RandomSource } from '../ports.ts'
 
 /** The AES-GCM parameters that are passed to Web Crypto's `encrypt` and `decrypt`. */
 export interface AesGcmParameters {

@@ -8,11 +8,11 @@
 // server can wait for a change. `held` is a form of the tag that also has the mark.
 
 import { isBytes } from '@leastwise/base'
-import type { AssignmentSet } from '../../assignments/assignment-set.ts'
-import type { GrantedTask } from '../../catalogue/catalogue-state.ts'
-import { SecretsError } from '../../errors.ts'
-import { checkId } from '../../limits.ts'
-import { decodeAssignmentSet, textOfOwnSet } from '../../wire/codecs.ts'
+import type { AssignmentSet } from '../assignments/assignment-set.ts'
+import type { GrantedTask } from '../catalogue/catalogue-state.ts'
+import { SecretsError } from '../errors.ts'
+import { checkId } from '../limits.ts'
+import { decodeAssignmentSet, textOfOwnSet } from './codecs.ts'
 
 // The table below lists the fields of that message. A grant assigns a task to a node, and has a random id.
 

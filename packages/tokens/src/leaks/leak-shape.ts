@@ -1,7 +1,7 @@
 import { decodeBase36, decodeUnpaddedBase64, formatHex, MAX_JOIN_TOKEN_CHARS } from '@leastwise/base'
-import { TOKEN_SECRET_BYTES } from '../../token-secret.ts'
-import { TRUST_DIGEST_BYTES } from '../../trust-digest.ts'
-import { UNLOCK_KEY_BYTES } from '../../unlock-key.ts'
+import { TOKEN_SECRET_BYTES } from '../token-secret.ts'
+import { TRUST_DIGEST_BYTES } from '../trust-digest.ts'
+import { UNLOCK_KEY_BYTES } from '../unlock-key.ts'
 
 // Matches the formats of `parseJoinToken`, `parseUnlockKey` and of a key share anywhere in a text. Each repetition has
 // a fixed count, or ends before a character that it cannot match. So there is no backtracking, and each position costs

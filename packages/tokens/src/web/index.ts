@@ -1,1 +1,2 @@
-export { webDigest, webRandom } from '@leastwise/base/web'
+export { webDigest } from '@leastwise/base/web/digest.ts'
+export { webRandom } from '@leastwise/base/web/random.ts'

@@ -1,12 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper, type KeyWrapper, type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog/parts'
-import { createSealedLog, openSealedLog } from '../../../packages/raftlog/src/log/file-log.ts'
-import { type CrashDisk, crashDisk } from './crash-disk.ts'
-import { partsOn, readAll, utf8 } from './log-support.ts'
+import { clearWrapper, type KeyWrapper, type RandomSource, unlockKeyWrapper } from 'leastwise/raftlog/parts'
+import { createSealedLog, openSealedLog } from '../../../../blocks/log/src/log/file-log.ts'
+import { type CrashDisk, crashDisk } from '../../log/support/crash-disk.ts'
+import { partsOn, readAll, utf8 } from '../../log/support/log-support.ts'
 import { type Directory, directoryOf, diskOf } from './tools-support.ts'
 
-const DIRECTORY = join(import.meta.dirname, '../../vectors/raftlog/directories')
+const DIRECTORY = join(import.meta.dirname, '../../../vectors/raftlog/directories')
 
 /** A log directory as it is stored in test/vectors. Bytes are in hexadecimal. */
 interface Stored {

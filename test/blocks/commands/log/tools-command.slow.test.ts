@@ -1,26 +1,19 @@
 import { spawnSync } from 'node:child_process'
 import { chmodSync, existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import {
-  anyOf,
-  clearWrapper,
-  type KeyWrapper,
-  RaftLogError,
-  splitUnlockKey,
-  unlockKeyWrapper,
-} from '@leastwise/raftlog'
-import { createLog, fileKeyStore, openLog, passphraseWrapper, systemRandom } from '@leastwise/raftlog/node'
+import { anyOf, clearWrapper, type KeyWrapper, RaftLogError, splitUnlockKey, unlockKeyWrapper } from 'leastwise/raftlog'
+import { createLog, fileKeyStore, openLog, passphraseWrapper, systemRandom } from 'leastwise/raftlog/node'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { inspectLog } from '../../../../packages/raftlog/src/extras/repair/inspect-log.ts'
-import { lockForReading } from '../../../../packages/raftlog/src/extras/repair/tool-parts.ts'
-import { nodeFiles } from '../../../../packages/raftlog/src/node/disk/node-files.ts'
-import { type LogExitCode, runLogCommand } from '../../../../packages/raftlog/src/node/extras/repair/log-command.ts'
-import { nodeCipherSuite } from '../../../../packages/raftlog/src/node/keys/cipher-suite.ts'
+import { inspectLog } from '../../../../blocks/commands/src/log/inspect-log.ts'
+import { type LogExitCode, runLogCommand } from '../../../../blocks/commands/src/log/log-command.ts'
+import { lockForReading } from '../../../../blocks/commands/src/log/tool-parts.ts'
+import { nodeFiles } from '../../../../blocks/log/src/disk/node-files.ts'
+import { nodeCipherSuite } from '../../../../packages/raftlog/src/node/cipher-suite.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { utf8 } from '../../support/log-support.ts'
-import { flipped, frameOffsets } from '../../support/tools-support.ts'
+import { utf8 } from '../../log/support/log-support.ts'
+import { flipped, frameOffsets } from './tools-support.ts'
 
-const BIN = resolve(import.meta.dirname, '../../../../packages/raftlog/bin/log.js')
+const BIN = resolve(import.meta.dirname, '../../../../blocks/commands/bin/log.js')
 const BUILT = resolve(import.meta.dirname, '../../../../packages/raftlog/dist/node/extras/repair/log-command.js')
 const FIRST = `${'1'.padStart(20, '0')}.log`
 const MARK = 'MARKED-CONTENT'

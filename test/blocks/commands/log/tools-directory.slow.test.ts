@@ -11,7 +11,7 @@ import {
   openLog,
   repairDirectory,
   systemRandom,
-} from '@leastwise/raftlog/node/parts'
+} from 'leastwise/raftlog/node/parts'
 import {
   clearWrapper,
   inspectLog,
@@ -19,14 +19,14 @@ import {
   RaftLogError,
   type ToolKeys,
   verifyLog,
-} from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/parts'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { MAX_BODY_BYTES, MAX_FRAME_BYTES } from '../../../../packages/raftlog/src/format/frame.ts'
-import { dataKeyCache } from '../../../../packages/raftlog/src/node/keys/data-key-cache.ts'
+import { MAX_BODY_BYTES, MAX_FRAME_BYTES } from '../../../../blocks/log/src/files/frame.ts'
+import { dataKeyCache } from '../../../../blocks/log/src/keys/data-key-cache.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { utf8 } from '../../support/log-support.ts'
-import { flipped, frameOffsets } from '../../support/tools-support.ts'
+import { utf8 } from '../../log/support/log-support.ts'
+import { flipped, frameOffsets } from './tools-support.ts'
 
 const FIRST = `${'1'.padStart(20, '0')}.log`
 

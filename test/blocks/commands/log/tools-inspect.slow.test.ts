@@ -1,10 +1,10 @@
 import { inspect } from 'node:util'
-import { type Inspected, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { type Inspected, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { MAX_FINDINGS } from '../../../../packages/raftlog/src/extras/repair/verify-log.ts'
+import { MAX_FINDINGS } from '../../../../blocks/commands/src/log/verify-log.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
-import { type CrashDisk, crashDisk } from '../../support/crash-disk.ts'
-import { createOn, openOn, utf8 } from '../../support/log-support.ts'
+import { type CrashDisk, crashDisk } from '../../log/support/crash-disk.ts'
+import { createOn, openOn, utf8 } from '../../log/support/log-support.ts'
 import {
   directoryOf,
   diskOf,
@@ -14,7 +14,7 @@ import {
   threeSegments,
   verifyOn,
   withFile,
-} from '../../support/tools-support.ts'
+} from './tools-support.ts'
 
 const FIRST = `${'1'.padStart(20, '0')}.log`
 const MARK = 'MARKED-CONTENT'

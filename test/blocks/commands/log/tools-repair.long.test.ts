@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { type CrashDisk, crashDisk } from '../../support/crash-disk.ts'
-import { createOn, openOn, readAll, utf8 } from '../../support/log-support.ts'
+import { type CrashDisk, crashDisk } from '../../log/support/crash-disk.ts'
+import { createOn, openOn, readAll, utf8 } from '../../log/support/log-support.ts'
 import {
   directoryOf,
   diskOf,
@@ -11,7 +11,7 @@ import {
   threeSegments,
   verifyOn,
   withFile,
-} from '../../support/tools-support.ts'
+} from './tools-support.ts'
 
 const segment = (sequence: number): string => `${String(sequence).padStart(20, '0')}.log`
 const lines = (from: number, to: number): readonly string[] =>

@@ -9,13 +9,13 @@ import {
   type ToolKeys,
   type Verification,
   verifyLog,
-} from '@leastwise/raftlog/parts'
-import { dataKeyCache } from '../../../packages/raftlog/src/node/keys/data-key-cache.ts'
-import { manualClock } from '../../support/manual-clock.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
-import { type CrashDisk, crashDisk } from './crash-disk.ts'
-import { createOn, text, utf8 } from './log-support.ts'
-import { rememberingSuite } from './remembering-suite.ts'
+} from 'leastwise/raftlog/parts'
+import { dataKeyCache } from '../../../../blocks/log/src/keys/data-key-cache.ts'
+import { rememberingSuite } from '../../../packages/raftlog/support/remembering-suite.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
+import { type CrashDisk, crashDisk } from '../../log/support/crash-disk.ts'
+import { createOn, text, utf8 } from '../../log/support/log-support.ts'
 
 let seed = 40_000
 

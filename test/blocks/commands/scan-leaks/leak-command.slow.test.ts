@@ -4,15 +4,15 @@ import { chmodSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { type LeakExitCode, runLeakCommand } from '../../packages/tokens/src/node/extras/leak-scanner/leak-command.ts'
-import { scanObjects } from '../../packages/tokens/src/node/extras/leak-scanner/leak-git.ts'
-import { listStaged } from '../../packages/tokens/src/node/extras/leak-scanner/leak-staged.ts'
-import { requires } from '../support/probes.ts'
-import { tempDir } from '../support/temp-dir.ts'
-import { MARKED_KEY, MARKED_TOKEN, MARKS } from './leak-support.ts'
+import { type LeakExitCode, runLeakCommand } from '../../../../blocks/commands/src/scan-leaks/leak-command.ts'
+import { scanObjects } from '../../../../blocks/commands/src/scan-leaks/leak-git.ts'
+import { listStaged } from '../../../../blocks/commands/src/scan-leaks/leak-staged.ts'
+import { MARKED_KEY, MARKED_TOKEN, MARKS } from '../../../packages/tokens/leak-support.ts'
+import { requires } from '../../../support/probes.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
-const BIN = resolve(import.meta.dirname, '../../packages/tokens/bin/scan-leaks.js')
-const BUILT = new URL('../../packages/tokens/dist/node/extras/leak-scanner/leak-command.js', import.meta.url).href
+const BIN = resolve(import.meta.dirname, '../../../../blocks/commands/bin/scan-leaks.js')
+const BUILT = new URL('../../../../packages/tokens/dist/node/extras/leak-scanner/leak-command.js', import.meta.url).href
 const isRoot = process.getuid?.() === 0
 const HINT = '(trust digest 5891b5b5…)'
 const signal = new AbortController().signal

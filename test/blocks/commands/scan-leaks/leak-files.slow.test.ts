@@ -2,21 +2,21 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { findLeaks } from '@leastwise/tokens'
 import * as fc from 'fast-check'
+import { findLeaks } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { byteReader } from '../../packages/tokens/src/node/extras/leak-scanner/leak-byte-reader.ts'
-import { createByteScanner } from '../../packages/tokens/src/node/extras/leak-scanner/leak-bytes.ts'
+import { byteReader } from '../../../../blocks/commands/src/scan-leaks/leak-byte-reader.ts'
+import { createByteScanner } from '../../../../blocks/commands/src/scan-leaks/leak-bytes.ts'
 import {
   MAX_SCANNED_FILE_BYTES,
   type ScanFilesOptions,
   scanFiles,
-} from '../../packages/tokens/src/node/extras/leak-scanner/leak-files.ts'
-import type { FileFinding } from '../../packages/tokens/src/node/extras/leak-scanner/leak-finding.ts'
-import { codePoint } from '../support/code-point.ts'
-import { requires } from '../support/probes.ts'
-import { tempDir } from '../support/temp-dir.ts'
-import { DIGEST, KEYS, MARKED_KEY, MARKED_TOKEN, MARKS, TOKENS } from './leak-support.ts'
+} from '../../../../blocks/commands/src/scan-leaks/leak-files.ts'
+import type { FileFinding } from '../../../../blocks/commands/src/scan-leaks/leak-finding.ts'
+import { DIGEST, KEYS, MARKED_KEY, MARKED_TOKEN, MARKS, TOKENS } from '../../../packages/tokens/leak-support.ts'
+import { codePoint } from '../../../support/code-point.ts'
+import { requires } from '../../../support/probes.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const TOKEN = TOKENS[0]!
 const KEY = KEYS[0]!

@@ -1,11 +1,11 @@
-import { withCallerStack } from '@leastwise/base/node'
-import { openCa } from '@leastwise/identity/node'
-import { openJournal, openRaftStorage } from '@leastwise/raftlog/node'
-import { SecretsError } from '@leastwise/secrets'
-import { generateUnlockKey, memoryStore } from '@leastwise/tokens/node'
+import { withCallerStack } from '@leastwise/base/node/caller-stack.ts'
+import { openCa } from 'leastwise/identity/node'
+import { openJournal, openRaftStorage } from 'leastwise/raftlog/node'
+import { SecretsError } from 'leastwise/secrets'
+import { generateUnlockKey, memoryStore } from 'leastwise/tokens/node'
 import { beforeEach, expect, it, vi } from 'vitest'
-import { openServer } from '../../identity/blocks/protocol/support.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { openServer } from '../../machine/protocol/support.ts'
 
 // Vitest keeps more frames than Node does.
 beforeEach(() => {

@@ -1,11 +1,11 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
-import * as identity from '@leastwise/identity'
-import * as node from '@leastwise/identity/node'
-import { openEnvelope } from '@leastwise/raftlog'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import * as secrets from '@leastwise/secrets'
-import { chooseTmpfs } from '@leastwise/secrets/node'
-import * as tokens from '@leastwise/tokens'
+import * as identity from 'leastwise/identity'
+import * as node from 'leastwise/identity/node'
+import { openEnvelope } from 'leastwise/raftlog'
+import { nodeCipherSuite } from 'leastwise/raftlog/node'
+import * as secrets from 'leastwise/secrets'
+import { chooseTmpfs } from 'leastwise/secrets/node'
+import * as tokens from 'leastwise/tokens'
 import { expect, it } from 'vitest'
 
 const ports = node.systemPorts

@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { openJoinTokens } from '@leastwise/tokens/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { createBlockWrapper } from '../../../packages/base/src/node/block/aes-box.ts'
-import { generateUnlockKey } from '../../../packages/base/src/node/unlock-key.ts'
-import { tempDir } from '../../support/temp-dir.ts'
-import { testCluster } from '../../support/test-authority.ts'
-import { watchBuffers } from '../../support/watched-buffers.ts'
+import { createBlockWrapper } from '../../../../blocks/storage/src/block/aes-box.ts'
+import { generateUnlockKey } from '../../../../packages/base/src/node/unlock-key.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { testCluster } from '../../../support/test-authority.ts'
+import { watchBuffers } from '../../../support/watched-buffers.ts'
 
 const textOf = (unlockKey: string): string => unlockKey.slice('SWMKEY-1-'.length)
 

@@ -1,9 +1,9 @@
-import { createNodeKey, systemPorts } from '@leastwise/identity/node'
-import * as identity from '@leastwise/identity/parts'
-import { mintJoinToken, parseJoinToken, redeemJoinToken, tokenRegistry, verifyTrustBundle } from '@leastwise/tokens'
+import { createNodeKey, systemPorts } from 'leastwise/identity/node'
+import * as identity from 'leastwise/identity/parts'
+import { mintJoinToken, parseJoinToken, redeemJoinToken, tokenRegistry, verifyTrustBundle } from 'leastwise/tokens'
 import { expect, it } from 'vitest'
-import { heldOf, recoveryScene } from './support/recovery-support.ts'
-import { verifyEvictionList } from './support/verify-eviction-list.ts'
+import { heldOf, recoveryScene } from '../../membership/support/recovery-support.ts'
+import { verifyEvictionList } from '../../membership/support/verify-eviction-list.ts'
 
 const bufferOf = (bytes: Uint8Array) => Uint8Array.from(bytes).buffer
 

@@ -1,9 +1,9 @@
 import { generateKeyPairSync } from 'node:crypto'
-import { createNodeKey, systemPorts } from '@leastwise/identity/node'
-import * as identity from '@leastwise/identity/parts'
-import { mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens'
+import { createNodeKey, systemPorts } from 'leastwise/identity/node'
+import * as identity from 'leastwise/identity/parts'
+import { mintJoinToken, redeemJoinToken, tokenRegistry } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { CLIENT_AUTH } from '../../packages/identity/src/certificate/extensions.ts'
+import { CLIENT_AUTH } from '../../../../packages/identity/src/certificate/extensions.ts'
 
 const ports = { ...systemPorts, now: Date.now() }
 const signer = createNodeKey()

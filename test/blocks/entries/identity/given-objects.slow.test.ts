@@ -1,31 +1,28 @@
 import { readFileSync } from 'node:fs'
 import type { DetailedPeerCertificate } from 'node:tls'
-import { createNodeKey, memoryStore, openCa, systemPorts } from '@leastwise/identity/node'
-import * as identity from '@leastwise/identity/parts'
-import { toPkcs10 } from '@leastwise/identity/x509'
 import * as fc from 'fast-check'
+import { createNodeKey, memoryStore, openCa, systemPorts } from 'leastwise/identity/node'
+import * as identity from 'leastwise/identity/parts'
+import { toPkcs10 } from 'leastwise/identity/x509'
 import { afterAll, describe, expect, it } from 'vitest'
-import { CLIENT_AUTH } from '../../packages/identity/src/certificate/extensions.ts'
-import { encodeCfsslRequest, encodeCrossSignRequest } from '../../packages/identity/src/external/cfssl-request.ts'
-import { localAuthority } from '../../packages/identity/src/external/signing-authority.ts'
-import { verifyCrossSigned } from '../../packages/identity/src/external/verify-cross-signed.ts'
-import { verifyIssued } from '../../packages/identity/src/external/verify-issued.ts'
-import { observePresented } from '../../packages/identity/src/extras/phased-rotation/observe.ts'
-import { selfIssuedBridges } from '../../packages/identity/src/extras/phased-rotation/self-issued-bridges.ts'
-import {
-  signRecovery,
-  verifyRecovery,
-} from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
-import { formatSpiffeBundle } from '../../packages/identity/src/extras/spiffe/bundle.ts'
-import { verifySvidSync } from '../../packages/identity/src/extras/spiffe/verify-svid.ts'
-import { managerOfIntermediate } from '../../packages/identity/src/intermediate/intermediate-manager.ts'
-import { presentedChain } from '../../packages/identity/src/node/tls/peer-of.ts'
-import { issueOperatorCertificate } from '../../packages/identity/src/operator/issue-operator.ts'
-import { crossSignRoot } from '../../packages/identity/src/rotation/cross-sign.ts'
-import { rootIdOf } from '../../packages/identity/src/rotation/root-id.ts'
-import { verifyPathSync } from '../../packages/identity/src/verifying/verify-path.ts'
-import { callsWithObjects } from './support/object-parameters.ts'
-import { verifyEvictionList } from './support/verify-eviction-list.ts'
+import { encodeCfsslRequest, encodeCrossSignRequest } from '../../../../blocks/external/src/ca/cfssl-request.ts'
+import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
+import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
+import { verifyCrossSigned } from '../../../../blocks/external/src/ca/verify-cross-signed.ts'
+import { verifyIssued } from '../../../../blocks/external/src/ca/verify-issued.ts'
+import { managerOfIntermediate } from '../../../../blocks/membership/src/intermediate/intermediate-manager.ts'
+import { issueOperatorCertificate } from '../../../../blocks/membership/src/operator/issue-operator.ts'
+import { signRecovery, verifyRecovery } from '../../../../blocks/membership/src/recovery/recovery-statement.ts'
+import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
+import { presentedChain } from '../../../../blocks/mtls/src/tls/peer-of.ts'
+import { verifySvidSync } from '../../../../blocks/mtls/src/tls/verify-svid.ts'
+import { observePresented } from '../../../../manager/packages/swarm/src/phased-rotation/observe.ts'
+import { selfIssuedBridges } from '../../../../manager/packages/swarm/src/phased-rotation/self-issued-bridges.ts'
+import { CLIENT_AUTH } from '../../../../packages/identity/src/certificate/extensions.ts'
+import { formatSpiffeBundle } from '../../../../packages/identity/src/federation/bundle.ts'
+import { verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
+import { verifyEvictionList } from '../../membership/support/verify-eviction-list.ts'
+import { callsWithObjects } from './object-parameters.ts'
 
 type Call<Given> = (given: Given) => unknown
 type Fields = Record<string, unknown>
@@ -337,7 +334,7 @@ it('signs a request of @peculiar/x509, and one whose der alone was restored afte
 })
 
 it("signs a copy of the RSA request that a CA gives to a host's own authority", async () => {
-  const vectors = readFileSync(new URL('../vectors/identity/rsa-requests.json', import.meta.url), 'utf8')
+  const vectors = readFileSync(new URL('../../../vectors/identity/rsa-requests.json', import.meta.url), 'utf8')
   const local = localAuthority(ca, systemPorts)
   const issue: typeof local.issue = async (given, ...rest) =>
     structuredClone(await local.issue(structuredClone(given), ...rest))

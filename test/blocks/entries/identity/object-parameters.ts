@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import ts from 'typescript'
-import { ENTRY_POINTS, ROOT } from '../../architecture/repository.ts'
+import { ENTRY_POINTS, ROOT } from '../../../architecture/repository.ts'
 
 const isOurs = ({ declarations = [] }: ts.Symbol): boolean =>
   declarations.some((node) => !node.getSourceFile().fileName.includes('/node_modules/'))

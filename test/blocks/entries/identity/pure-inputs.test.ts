@@ -1,4 +1,6 @@
 import { createPrivateKey, createPublicKey, subtle, X509Certificate } from 'node:crypto'
+import * as strict from '@leastwise/identity/internal'
+import { openSigner as openStoredKey } from '@leastwise/identity/node/signer.ts'
 import {
   createCsr,
   issueCertificate,
@@ -8,8 +10,7 @@ import {
   parseCsr,
   parseTrustBundle,
   selfSignedRoot,
-} from '@leastwise/identity'
-import * as strict from '@leastwise/identity/internal'
+} from 'leastwise/identity'
 import {
   anonymousContextOptions,
   clientContextOptions,
@@ -18,14 +19,13 @@ import {
   openSigner,
   serverContextOptions,
   systemPorts,
-} from '@leastwise/identity/node'
-import { openSigner as openStoredKey } from '@leastwise/identity/node/internal'
-import { hotTls } from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node'
+import { hotTls } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { hiddenKey } from '../../packages/identity/src/node/tls/hidden-key.ts'
-import { MAX_CSR_BYTES } from '../../packages/identity/src/request/csr.ts'
-import { MESSY_FILES } from '../support/messy-files.ts'
-import { forge } from './support/forge.ts'
+import { hiddenKey } from '../../../../blocks/mtls/src/tls/hidden-key.ts'
+import { MAX_CSR_BYTES } from '../../../../packages/identity/src/request/csr.ts'
+import { forge } from '../../../packages/identity/support/forge.ts'
+import { MESSY_FILES } from '../../../support/messy-files.ts'
 
 const [signer, key] = [createNodeKey(), createNodeKey()]
 const root = await selfSignedRoot(signer, systemPorts)

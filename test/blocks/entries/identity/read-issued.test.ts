@@ -1,16 +1,16 @@
 // The first guard uses an object of our parser as it is. So a field that is changed in place switches that guard off.
 
 import { X509Certificate } from 'node:crypto'
-import { createNodeKey, systemPorts } from '@leastwise/identity/node'
-import * as identity from '@leastwise/identity/parts'
+import { createNodeKey, systemPorts } from 'leastwise/identity/node'
+import * as identity from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certificate/algorithms.ts'
-import { BASIC_CONSTRAINTS } from '../../../packages/identity/src/certificate/extensions.ts'
-import { explicit } from '../../../packages/identity/src/der/tags.ts'
-import { encodeElement, encodeSequence, encodeSigned, TRUE } from '../../../packages/identity/src/der/writer.ts'
-import { encodeCritical, encodeExtension } from '../../../packages/identity/src/issuing/new-certificate.ts'
-import { issueOperatorCertificate } from '../../../packages/identity/src/operator/issue-operator.ts'
-import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
+import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
+import { issueOperatorCertificate } from '../../../../blocks/membership/src/operator/issue-operator.ts'
+import { encodeSignatureAlgorithm } from '../../../../packages/identity/src/certificate/algorithms.ts'
+import { BASIC_CONSTRAINTS } from '../../../../packages/identity/src/certificate/extensions.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import { encodeElement, encodeSequence, encodeSigned, TRUE } from '../../../../packages/identity/src/der/writer.ts'
+import { encodeCritical, encodeExtension } from '../../../../packages/identity/src/issuing/new-certificate.ts'
 
 const ports = { ...systemPorts, now: Date.now() }
 const key = createNodeKey()

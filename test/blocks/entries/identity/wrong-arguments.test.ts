@@ -1,20 +1,24 @@
 import { webcrypto } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { openKeyFile, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node/parts'
-import * as identity from '@leastwise/identity/parts'
+import { openKeyFile, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node/parts'
+import * as identity from 'leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { createCrl } from '../../packages/identity/src/crl/crl.ts'
-import { emptyEvictionSet, isNodeEvicted, withEvictions } from '../../packages/identity/src/eviction/eviction-set.ts'
-import { encodeCfsslRequest } from '../../packages/identity/src/external/cfssl-request.ts'
-import { createRecoveryChallenges } from '../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
-import { signRecovery } from '../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
-import { isEvicted, listNodes } from '../../packages/identity/src/membership/membership-state.ts'
-import { clearWrapper } from '../../packages/identity/src/node/keys/key-file.ts'
-import { issueOperatorCertificate } from '../../packages/identity/src/operator/issue-operator.ts'
-import { crossSignRoot } from '../../packages/identity/src/rotation/cross-sign.ts'
-import { tempDir } from '../support/temp-dir.ts'
-import { testCluster } from '../support/test-authority.ts'
+import { encodeCfsslRequest } from '../../../../blocks/external/src/ca/cfssl-request.ts'
+import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
+import { createCrl } from '../../../../blocks/membership/src/eviction/crl.ts'
+import {
+  emptyEvictionSet,
+  isNodeEvicted,
+  withEvictions,
+} from '../../../../blocks/membership/src/eviction/eviction-set.ts'
+import { isEvicted, listNodes } from '../../../../blocks/membership/src/membership/membership-state.ts'
+import { issueOperatorCertificate } from '../../../../blocks/membership/src/operator/issue-operator.ts'
+import { createRecoveryChallenges } from '../../../../blocks/membership/src/recovery/recovery-challenge.ts'
+import { signRecovery } from '../../../../blocks/membership/src/recovery/recovery-statement.ts'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 
 /** Passes a value that the compiler would refuse, as plain JavaScript can. */
 const wrong = (value: unknown): never => value as never

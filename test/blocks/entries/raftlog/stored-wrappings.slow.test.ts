@@ -1,16 +1,16 @@
 import { subtle } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import * as nodeParts from '@leastwise/raftlog/node/parts'
-import * as parts from '@leastwise/raftlog/parts'
-import * as web from '@leastwise/raftlog/web'
+import * as nodeParts from 'leastwise/raftlog/node/parts'
+import * as parts from 'leastwise/raftlog/parts'
+import * as web from 'leastwise/raftlog/web'
 import { afterAll, describe, expect, it } from 'vitest'
-import { createBlockWrapper, openBox } from '../../../packages/base/src/node/block/aes-box.ts'
-import { clearWrapper } from '../../../packages/identity/src/node/keys/key-file.ts'
-import { startPlugIn } from '../support/keepers-plug-in.ts'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
+import { createBlockWrapper, openBox } from '../../../../blocks/storage/src/block/aes-box.ts'
+import { startPlugIn } from '../../external/kms/keepers-plug-in.ts'
 
 const stored = JSON.parse(
-  readFileSync(join(import.meta.dirname, '../../vectors/raftlog/keepers/wrapped-0.6.json'), 'utf8'),
+  readFileSync(join(import.meta.dirname, '../../../vectors/raftlog/keepers/wrapped-0.6.json'), 'utf8'),
 ) as {
   readonly key: string
   readonly unlockKey: string

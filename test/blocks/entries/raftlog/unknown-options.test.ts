@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import * as node from '@leastwise/raftlog/node/parts'
-import * as pure from '@leastwise/raftlog/parts'
+import * as node from 'leastwise/raftlog/node/parts'
+import * as pure from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { restoreBackup } from '../../packages/raftlog/src/extras/backup/restore-backup.ts'
-import { createSealedLog, openSealedLog } from '../../packages/raftlog/src/log/file-log.ts'
-import { dataKeyCache } from '../../packages/raftlog/src/node/keys/data-key-cache.ts'
-import { tempDir } from '../support/temp-dir.ts'
+import { restoreBackup } from '../../../../blocks/log/src/backup/restore-backup.ts'
+import { dataKeyCache } from '../../../../blocks/log/src/keys/data-key-cache.ts'
+import { createSealedLog, openSealedLog } from '../../../../blocks/log/src/log/file-log.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const MISSPELT = { sigal: 1 } as never
 const noPieces = () => Readable.from([])

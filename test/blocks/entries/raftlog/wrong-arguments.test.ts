@@ -8,7 +8,7 @@ import {
   nodeCipherSuite,
   systemRandom,
   webCryptoWrapper,
-} from '@leastwise/raftlog/node/parts'
+} from 'leastwise/raftlog/node/parts'
 import {
   clearWrapper,
   combineShares,
@@ -18,14 +18,14 @@ import {
   memoryLog,
   type SealedLog,
   unlockKeyWrapper,
-} from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { encodeAnchorAnswer, encodeAnchorRequest } from '../../packages/raftlog/src/extras/anchors/anchor-messages.ts'
-import { dekId } from '../../packages/raftlog/src/format/data-key.ts'
-import { encodeKeyring } from '../../packages/raftlog/src/keys/keyring.ts'
-import { tempDir } from '../support/temp-dir.ts'
-import { crashDisk } from './support/crash-disk.ts'
-import { createOn, openOn, readAll, utf8 } from './support/log-support.ts'
+import { encodeAnchorAnswer, encodeAnchorRequest } from '../../../../blocks/log/src/anchor/anchor-messages.ts'
+import { dekId } from '../../../../packages/raftlog/src/format/data-key.ts'
+import { encodeKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { crashDisk } from '../../log/support/crash-disk.ts'
+import { createOn, openOn, readAll, utf8 } from '../../log/support/log-support.ts'
 
 /** Values that have the right length, but are not bytes. */
 const notBytes = (length: number): readonly unknown[] => [

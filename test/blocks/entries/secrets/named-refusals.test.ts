@@ -1,8 +1,8 @@
-import { Secret } from '@leastwise/secrets'
-import { placeSecrets } from '@leastwise/secrets/node'
+import { Secret } from 'leastwise/secrets'
+import { placeSecrets } from 'leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
-import { requires } from '../support/probes.ts'
-import { openLinkedPair } from './node/support.ts'
+import { requires } from '../../../support/probes.ts'
+import { openLinkedPair } from '../../worker/support.ts'
 
 const wiped = Secret.copyOf(Uint8Array.of(1))
 wiped[Symbol.dispose]()

@@ -1,4 +1,4 @@
-import { planIsolation } from '@leastwise/secrets/node/parts'
+import { planIsolation } from 'leastwise/secrets/node/parts'
 import {
   assignmentsOf,
   catalogueHistory,
@@ -12,15 +12,20 @@ import {
   type SecretCatalogueEvent,
   secretCatalogue,
   withdraw,
-} from '@leastwise/secrets/parts'
+} from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
-import { inspectSecret, secretHasValue } from '../../packages/secrets/src/catalogue/catalogue-queries.ts'
-import { checkReach, parseService } from '../../packages/secrets/src/catalogue/reach.ts'
-import { checkFiles } from '../../packages/secrets/src/delivery/delivery-plan.ts'
-import { parseTemplate } from '../../packages/secrets/src/extras/templates/parse-template.ts'
-import { checkTarget, parseReference } from '../../packages/secrets/src/reference.ts'
-import { parseSecretName } from '../../packages/secrets/src/secret-name.ts'
-import { bytesOf, createSecret, driveCatalogue, grantTask } from './catalogue/catalogue-driver.ts'
+import { parseTemplate } from '../../../../manager/packages/contract/src/secrets/templates/parse-template.ts'
+import { inspectSecret, secretHasValue } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { checkReach, parseService } from '../../../../packages/secrets/src/catalogue/reach.ts'
+import { checkFiles } from '../../../../packages/secrets/src/delivery/delivery-plan.ts'
+import { checkTarget, parseReference } from '../../../../packages/secrets/src/reference.ts'
+import { parseSecretName } from '../../../../packages/secrets/src/secret-name.ts'
+import {
+  bytesOf,
+  createSecret,
+  driveCatalogue,
+  grantTask,
+} from '../../../packages/secrets/catalogue/catalogue-driver.ts'
 
 const catalogue = driveCatalogue()
 catalogue.run(createSecret('s1', 'db'))

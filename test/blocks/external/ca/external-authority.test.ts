@@ -5,7 +5,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier as verifier,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   createCsr,
@@ -17,11 +17,19 @@ import {
   parseCfsslUrl,
   parseCsr,
   verifyPeer,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
-import { signingAuthorityContract } from '../../ports/signing-authority.ts'
-import { testCluster } from '../../support/test-authority.ts'
+import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
+import {
+  basicConstraints,
+  CN,
+  forge,
+  forgeName,
+  keyUsage,
+  subjectKeyId,
+} from '../../../packages/identity/support/forge.ts'
+import { signingAuthorityContract } from '../../../ports/signing-authority.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 import {
   answerOf,
   askedOf,
@@ -39,7 +47,6 @@ import {
   URL_2,
   withExtensions,
 } from '../support/external-support.ts'
-import { basicConstraints, CN, forge, forgeName, keyUsage, subjectKeyId } from '../support/forge.ts'
 
 /** Answers as a standard cfssl server does. `bend` changes the certificate before it is signed. */
 const stock =

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs'
-import { type HttpAnswer, IdentityError, parseCfsslUrl } from '@leastwise/identity/parts'
 import * as fc from 'fast-check'
+import { type HttpAnswer, IdentityError, parseCfsslUrl } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeCfsslAnswer } from '../../../packages/identity/src/external/cfssl-answer.ts'
+import { decodeCfsslAnswer } from '../../../../blocks/external/src/ca/cfssl-answer.ts'
 import { answerOf } from '../support/external-support.ts'
 
 const ANSWERS = JSON.parse(
-  readFileSync(new URL('../../vectors/identity/cfssl/answers.json', import.meta.url), 'utf8'),
+  readFileSync(new URL('../../../vectors/identity/cfssl/answers.json', import.meta.url), 'utf8'),
 ) as Readonly<Record<string, { readonly answer: string }>>
 const GOOD = answerOf(ANSWERS['sign-ok']!.answer)
 

@@ -1,22 +1,31 @@
 import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
-import { createNodeKey, hmacAuthenticator } from '@leastwise/identity/node/parts'
-import { createCsr, IdentityError, parseCertificate, parseCfsslUrl, parseCsr } from '@leastwise/identity/parts'
+import { createNodeKey, hmacAuthenticator } from 'leastwise/identity/node/parts'
+import { createCsr, IdentityError, parseCertificate, parseCfsslUrl, parseCsr } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeCfsslAnswer, MAX_CFSSL_ANSWER_BYTES } from '../../../packages/identity/src/external/cfssl-answer.ts'
+import { decodeCfsslAnswer, MAX_CFSSL_ANSWER_BYTES } from '../../../../blocks/external/src/ca/cfssl-answer.ts'
 import {
   encodeAuthenticatedRequest,
   encodeCfsslRequest,
   encodeCrossSignRequest,
   encodeOperatorRequest,
-} from '../../../packages/identity/src/external/cfssl-request.ts'
-import { MAX_URL_LENGTH } from '../../../packages/identity/src/external/cfssl-url.ts'
-import { createCrossSignCsr } from '../../../packages/identity/src/external/external-authority.ts'
-import { MIN_LIFETIME_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
-import { MIN_HMAC_KEY_BYTES } from '../../../packages/identity/src/node/external/hmac-authenticator.ts'
-import { testClusterId, testNodeId } from '../../support/test-authority.ts'
+} from '../../../../blocks/external/src/ca/cfssl-request.ts'
+import { MAX_URL_LENGTH } from '../../../../blocks/external/src/ca/cfssl-url.ts'
+import { createCrossSignCsr } from '../../../../blocks/external/src/ca/external-authority.ts'
+import { MIN_HMAC_KEY_BYTES } from '../../../../blocks/external/src/ca/hmac-authenticator.ts'
+import { MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
+import {
+  basicConstraints,
+  CN,
+  forge,
+  forgeName,
+  keyUsage,
+  O,
+  OU,
+  subjectKeyId,
+} from '../../../packages/identity/support/forge.ts'
+import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import { answerOf, askedOf, DAY_MS, fakeRoot, grantOf, NOW, rsaSigner } from '../support/external-support.ts'
-import { basicConstraints, CN, forge, forgeName, keyUsage, O, OU, subjectKeyId } from '../support/forge.ts'
 
 interface Recorded {
   readonly endpoint: string
@@ -26,7 +35,7 @@ interface Recorded {
 }
 
 const read = (name: string): string =>
-  readFileSync(new URL(`../../vectors/identity/cfssl/${name}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../../../vectors/identity/cfssl/${name}`, import.meta.url), 'utf8')
 const RECORDED = JSON.parse(read('answers.json')) as Readonly<Record<string, Recorded>>
 const recorded = (name: string): Recorded => RECORDED[name]!
 const decode = (name: string) => decodeCfsslAnswer(answerOf(recorded(name).answer, recorded(name).status))

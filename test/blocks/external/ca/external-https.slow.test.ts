@@ -4,13 +4,13 @@ import { createServer, type Server, type ServerOptions } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { inspect } from 'node:util'
-import { type ClientIdentity, httpsPost } from '@leastwise/identity/node/parts'
-import { type HttpRequest, IdentityError } from '@leastwise/identity/parts'
+import { type ClientIdentity, httpsPost } from 'leastwise/identity/node/parts'
+import { type HttpRequest, IdentityError } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { connectionFailure } from '../../../packages/identity/src/node/external/https-post.ts'
-import { type TestCluster, testCluster } from '../../support/test-authority.ts'
+import { connectionFailure } from '../../../../blocks/external/src/ca/https-post.ts'
+import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
+import { type ServerIdentity, serverIdentity } from '../../mtls/support/server-identity.ts'
 import { ipName } from '../support/external-support.ts'
-import { type ServerIdentity, serverIdentity } from '../support/server-identity.ts'
 
 type Handler = (request: IncomingMessage, response: ServerResponse, body: string) => void
 

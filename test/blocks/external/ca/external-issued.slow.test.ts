@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
-import { createNodeKey, systemVerifier as verifier } from '@leastwise/identity/node'
+import { createNodeKey, systemVerifier as verifier } from 'leastwise/identity/node'
 import {
   allowShortLifetime,
   type Certificate,
@@ -13,15 +13,29 @@ import {
   parseCsr,
   type Signer,
   verifyPeer,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
-import { decodeCfsslAnswer } from '../../../packages/identity/src/external/cfssl-answer.ts'
-import { encodeCfsslRequest, encodeCrossSignRequest } from '../../../packages/identity/src/external/cfssl-request.ts'
-import { verifyCrossSigned } from '../../../packages/identity/src/external/verify-cross-signed.ts'
-import { ISSUED_TOLERANCE_MS, verifyIssued } from '../../../packages/identity/src/external/verify-issued.ts'
-import { MAX_BACKDATE_MS, MIN_LIFETIME_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
-import { testClusterId, testNodeId } from '../../support/test-authority.ts'
+import { decodeCfsslAnswer } from '../../../../blocks/external/src/ca/cfssl-answer.ts'
+import { encodeCfsslRequest, encodeCrossSignRequest } from '../../../../blocks/external/src/ca/cfssl-request.ts'
+import { verifyCrossSigned } from '../../../../blocks/external/src/ca/verify-cross-signed.ts'
+import { ISSUED_TOLERANCE_MS, verifyIssued } from '../../../../blocks/external/src/ca/verify-issued.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
+import { MAX_BACKDATE_MS, MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
+import {
+  authorityKeyId,
+  basicConstraints,
+  CLIENT,
+  CN,
+  extKeyUsage,
+  type ForgedExtension,
+  forgeName,
+  keyUsage,
+  O,
+  OU,
+  SERVER,
+  subjectKeyId,
+} from '../../../packages/identity/support/forge.ts'
+import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
   altNames,
   answerOf,
@@ -39,20 +53,6 @@ import {
   withExtensions,
   withoutExtension,
 } from '../support/external-support.ts'
-import {
-  authorityKeyId,
-  basicConstraints,
-  CLIENT,
-  CN,
-  extKeyUsage,
-  type ForgedExtension,
-  forgeName,
-  keyUsage,
-  O,
-  OU,
-  SERVER,
-  subjectKeyId,
-} from '../support/forge.ts'
 
 const unknown = (type: string, critical?: true): ForgedExtension => ({
   type,
@@ -343,7 +343,7 @@ describe('a node certificate from an external CA', () => {
 
   it('that a real server issued passes only if it matches the request and the grant', async () => {
     const read = (name: string): string =>
-      readFileSync(new URL(`../../vectors/identity/cfssl/${name}`, import.meta.url), 'utf8')
+      readFileSync(new URL(`../../../vectors/identity/cfssl/${name}`, import.meta.url), 'utf8')
     const answers = JSON.parse(read('answers.json')) as Readonly<
       Record<string, { readonly request: { readonly certificate_request: string }; readonly answer: string }>
     >

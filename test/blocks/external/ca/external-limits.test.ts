@@ -1,10 +1,11 @@
-import { systemVerifier as verifier } from '@leastwise/identity/node'
-import { createCsr, openExternalAuthority } from '@leastwise/identity/parts'
+import { systemVerifier as verifier } from 'leastwise/identity/node'
+import { createCsr, openExternalAuthority } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeCfsslAnswer } from '../../../packages/identity/src/external/cfssl-answer.ts'
-import { verifyCrossSigned } from '../../../packages/identity/src/external/verify-cross-signed.ts'
-import { ISSUED_TOLERANCE_MS } from '../../../packages/identity/src/external/verify-issued.ts'
-import { testClusterId, testNodeId } from '../../support/test-authority.ts'
+import { decodeCfsslAnswer } from '../../../../blocks/external/src/ca/cfssl-answer.ts'
+import { verifyCrossSigned } from '../../../../blocks/external/src/ca/verify-cross-signed.ts'
+import { ISSUED_TOLERANCE_MS } from '../../../../blocks/external/src/ca/verify-issued.ts'
+import { CLIENT, extKeyUsage, keyUsage } from '../../../packages/identity/support/forge.ts'
+import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
   answerOf,
   askedOf,
@@ -17,7 +18,6 @@ import {
   URL_1,
   withExtensions,
 } from '../support/external-support.ts'
-import { CLIENT, extKeyUsage, keyUsage } from '../support/forge.ts'
 import { forgedCa, keyOf } from '../support/forged-ca.ts'
 
 describe('an external CA', () => {

@@ -1,4 +1,4 @@
-import { createNodeKey, systemVerifier as verifier } from '@leastwise/identity/node'
+import { createNodeKey, systemVerifier as verifier } from 'leastwise/identity/node'
 import {
   type Certificate,
   type Csr,
@@ -9,15 +9,26 @@ import {
   parseCsr,
   verifyOperator,
   verifyPeer,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { OPERATOR_PROFILE } from '../../../packages/identity/src/external/external-authority.ts'
+import { OPERATOR_PROFILE } from '../../../../blocks/external/src/ca/external-authority.ts'
 import {
   DEFAULT_OPERATOR_LIFETIME_MS,
   MAX_OPERATOR_LIFETIME_MS,
-} from '../../../packages/identity/src/operator/issue-operator.ts'
-import { OPERATOR_UNIT } from '../../../packages/identity/src/operator/operator-identity.ts'
-import { testClusterId, testNodeId } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/operator/issue-operator.ts'
+import { OPERATOR_UNIT } from '../../../../blocks/membership/src/operator/operator-identity.ts'
+import {
+  basicConstraints,
+  CLIENT,
+  CN,
+  extKeyUsage,
+  forgeName,
+  keyUsage,
+  O,
+  OU,
+  SERVER,
+} from '../../../packages/identity/support/forge.ts'
+import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
   altNames,
   askedOf,
@@ -34,7 +45,6 @@ import {
   URL_1,
   withExtensions,
 } from '../support/external-support.ts'
-import { basicConstraints, CLIENT, CN, extKeyUsage, forgeName, keyUsage, O, OU, SERVER } from '../support/forge.ts'
 
 const grant = { operatorId: testNodeId(7), clusterId: testClusterId(3) }
 

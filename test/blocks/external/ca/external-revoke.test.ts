@@ -1,5 +1,5 @@
-import { systemVerifier as verifier } from '@leastwise/identity/node'
-import { openExternalAuthority } from '@leastwise/identity/parts'
+import { systemVerifier as verifier } from 'leastwise/identity/node'
+import { openExternalAuthority } from 'leastwise/identity/parts'
 import { expect, it, vi } from 'vitest'
 import { asking, fakeCa, URL_1 } from '../support/external-support.ts'
 

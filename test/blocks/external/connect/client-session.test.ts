@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer, type ServerHttp2Stream } from 'node:http2'
 import { type AddressInfo, connect, createServer as createProxy, type Server, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
-import { ClientSession } from '@leastwise/base/node/connect'
+import { ClientSession } from '@leastwise/external/connect/client-session.ts'
 import { expect, it, onTestFinished } from 'vitest'
 import { until } from '../../../support/until.ts'
 

@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
-import { ClientSession } from '@leastwise/base/node/connect'
+import { ClientSession } from '@leastwise/external/connect/client-session.ts'
 import { expect, it, onTestFinished } from 'vitest'
-import { connectionOf } from '../../../../packages/base/src/node/connect/private-fields.ts'
+import { connectionOf } from '../../../../blocks/external/src/connect/private-fields.ts'
 
 it('the field s.conn of Connect has the connection before its first call', async () => {
   const server = createServer().on('stream', (stream) => stream.on('error', () => undefined))

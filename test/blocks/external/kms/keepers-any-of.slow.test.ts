@@ -1,14 +1,14 @@
-import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node/parts'
-import { anyOf, clearWrapper, type KeyWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import * as fc from 'fast-check'
+import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from 'leastwise/raftlog/node/parts'
+import { anyOf, clearWrapper, type KeyWrapper, RaftLogError, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { crashDisk } from '../../support/crash-disk.ts'
-import { startPlugIn } from '../../support/keepers-plug-in.ts'
-import { createOn, openOn, readAll, utf8 } from '../../support/log-support.ts'
-import { wrapperIdsOf } from '../../support/stored-forms.ts'
+import { crashDisk } from '../../log/support/crash-disk.ts'
+import { createOn, openOn, readAll, utf8 } from '../../log/support/log-support.ts'
+import { wrapperIdsOf } from '../../log/support/stored-forms.ts'
+import { startPlugIn } from './keepers-plug-in.ts'
 
 const KEY = new Uint8Array(32).fill(0x42)
 const random = seededRandom(11)

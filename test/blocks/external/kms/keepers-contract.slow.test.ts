@@ -5,11 +5,11 @@ import {
   type KeyWrapper,
   splitUnlockKey,
   unlockKeyWrapper,
-} from '@leastwise/raftlog'
-import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node/parts'
+} from 'leastwise/raftlog'
+import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from 'leastwise/raftlog/node/parts'
 import { keyWrapperContract } from '../../../ports/key-wrapper.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
-import { startPlugIn } from '../../support/keepers-plug-in.ts'
+import { startPlugIn } from './keepers-plug-in.ts'
 
 const key = (fill: number): Uint8Array => new Uint8Array(32).fill(fill)
 const random = seededRandom(7)

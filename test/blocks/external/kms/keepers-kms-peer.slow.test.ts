@@ -15,11 +15,11 @@ import {
   FieldDescriptorProto_Type as Type,
 } from '@bufbuild/protobuf/wkt'
 import { Code, ConnectError, createConnectRouter } from '@connectrpc/connect'
-import { kmsWrapper } from '@leastwise/raftlog/node/parts'
 import * as fc from 'fast-check'
+import { kmsWrapper } from 'leastwise/raftlog/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { startPlugIn } from '../../support/keepers-plug-in.ts'
+import { startPlugIn } from './keepers-plug-in.ts'
 
 const KEY = new Uint8Array(32).fill(0x33)
 

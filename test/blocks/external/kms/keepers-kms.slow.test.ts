@@ -2,20 +2,13 @@ import { writeFileSync } from 'node:fs'
 import { createServer as createPlainServer } from 'node:net'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { RaftLogError } from '@leastwise/raftlog'
-import { type KmsWrapperOptions, kmsWrapper } from '@leastwise/raftlog/node/parts'
+import { RaftLogError } from 'leastwise/raftlog'
+import { type KmsWrapperOptions, kmsWrapper } from 'leastwise/raftlog/node/parts'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import {
-  framed,
-  type Misbehave,
-  type PlugIn,
-  readFields,
-  startPlugIn,
-  writeFields,
-} from '../../support/keepers-plug-in.ts'
+import { framed, type Misbehave, type PlugIn, readFields, startPlugIn, writeFields } from './keepers-plug-in.ts'
 
 const KEY = Uint8Array.from({ length: 32 }, (_, at) => 0xc0 + at)
 const GRPC = { ':status': 200, 'content-type': 'application/grpc' } as const

@@ -1,12 +1,12 @@
 import { createDecipheriv, createHash, hkdfSync, scryptSync } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { anyOf, combineShares, type RandomSource, splitUnlockKey, unlockKeyWrapper } from '@leastwise/raftlog'
-import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node/parts'
+import { anyOf, combineShares, type RandomSource, splitUnlockKey, unlockKeyWrapper } from 'leastwise/raftlog'
+import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from 'leastwise/raftlog/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { openBox } from '../../../../packages/raftlog/src/keys/secretbox.ts'
 import { requires } from '../../../support/probes.ts'
-import { startPlugIn } from '../../support/keepers-plug-in.ts'
+import { startPlugIn } from './keepers-plug-in.ts'
 
 const FILE = join(import.meta.dirname, '../../../vectors/raftlog/keepers/keepers.json')
 const COST = { logN: 4, r: 8, p: 1 } as const

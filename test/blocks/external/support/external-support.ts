@@ -1,5 +1,5 @@
 import { generateKeyPairSync } from 'node:crypto'
-import { createNodeKey, openSigner } from '@leastwise/identity/node'
+import { createNodeKey, openSigner } from 'leastwise/identity/node'
 import {
   type Certificate,
   type Grant,
@@ -9,9 +9,8 @@ import {
   parseCfsslUrl,
   type Signer,
   type SigningOptions,
-} from '@leastwise/identity/parts'
-import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
-import { testClusterId, testNodeId } from '../../support/test-authority.ts'
+} from 'leastwise/identity/parts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -27,7 +26,8 @@ import {
   OU,
   SERVER,
   subjectKeyId,
-} from './forge.ts'
+} from '../../../packages/identity/support/forge.ts'
+import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 
 export const NOW = Date.UTC(2026, 10, 21, 12, 0, 20)
 export const MINUTE_MS = 60_000

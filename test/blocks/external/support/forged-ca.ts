@@ -1,8 +1,17 @@
-import { createNodeKey } from '@leastwise/identity/node'
-import { type Certificate, parseCertificate, type Signer } from '@leastwise/identity/parts'
-import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
+import { createNodeKey } from 'leastwise/identity/node'
+import { type Certificate, parseCertificate, type Signer } from 'leastwise/identity/parts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
+import {
+  authorityKeyId,
+  CA,
+  CN,
+  type ForgedExtension,
+  type Forgery,
+  forge,
+  forgeName,
+  subjectKeyId,
+} from '../../../packages/identity/support/forge.ts'
 import { DAY_MS, keyId, NOW } from './external-support.ts'
-import { authorityKeyId, CA, CN, type ForgedExtension, type Forgery, forge, forgeName, subjectKeyId } from './forge.ts'
 
 export interface ForgedCa {
   readonly certificate: Certificate

@@ -6,7 +6,7 @@ import type {
   P11Package,
   P11Session,
   P11Slot,
-} from '../../../packages/identity/src/node/extras/hsm/p11-shape.ts'
+} from '../../../../blocks/external/src/hsm/p11-shape.ts'
 
 /** The content and the behaviour of a token. A test may change them at any time. */
 export interface FakeToken {

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
-import { fileAnchor } from '@leastwise/raftlog/node/parts'
-import { headStore, memoryAnchor, quorumAnchor } from '@leastwise/raftlog/parts'
-import { anchorContract } from '../../ports/anchor.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { fileAnchor } from 'leastwise/raftlog/node/parts'
+import { headStore, memoryAnchor, quorumAnchor } from 'leastwise/raftlog/parts'
+import { anchorContract } from '../../../ports/anchor.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { counted, fakeCounter, fakeFile, fakePeer } from '../support/anchor-support.ts'
 
 anchorContract('memory', () => {

@@ -6,9 +6,9 @@ import {
   type SealedLog,
   type SealedLogParts,
   unlockKeyWrapper,
-} from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../../support/seeded-random.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk, LOSSES, stopsIn } from '../support/crash-disk.ts'
 import { readAll, utf8 } from '../support/log-support.ts'
 import { createOn, openOn } from '../support/quick-log.ts'
@@ -148,7 +148,7 @@ function failing(
           return
         }
         if (kind === 'after') await inner.advance(head, after)
-        const { RaftLogError } = await import('@leastwise/raftlog')
+        const { RaftLogError } = await import('leastwise/raftlog')
         throw new RaftLogError('ANCHOR_UNREACHABLE', 'anchor is gone')
       },
     },

@@ -1,13 +1,13 @@
-import { nodeCipherSuite as suite, systemRandom } from '@leastwise/raftlog/node'
-import { type AnchorHead, memoryAnchor, type RollbackAnchor, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { nodeCipherSuite as suite, systemRandom } from 'leastwise/raftlog/node'
+import { type AnchorHead, memoryAnchor, type RollbackAnchor, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { openAnchorGuard } from '../../../packages/raftlog/src/anchor/anchor-guard.ts'
+import { openAnchorGuard } from '../../../../blocks/log/src/anchor/anchor-guard.ts'
 import {
   decodeAnchorHead,
   encodeAnchorHead,
   MAX_ANCHORED_RINGS,
   MAX_HEAD_BYTES,
-} from '../../../packages/raftlog/src/anchor/anchor-head.ts'
+} from '../../../../packages/raftlog/src/contract/anchor-head.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn } from '../support/log-support.ts'
 

@@ -1,20 +1,20 @@
-import { type AnchorHead, memoryAnchor } from '@leastwise/raftlog/parts'
 import * as fc from 'fast-check'
+import { type AnchorHead, memoryAnchor } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import {
-  decodeAnchorHead,
-  encodeAnchorHead,
-  MAX_ANCHOR_COUNT,
-  MAX_HEAD_BYTES,
-} from '../../../packages/raftlog/src/anchor/anchor-head.ts'
 import {
   decodeAnchorAnswer,
   decodeAnchorRequest,
   encodeAnchorAnswer,
   encodeAnchorRequest,
   MAX_ANCHOR_MESSAGE_BYTES,
-} from '../../../packages/raftlog/src/extras/anchors/anchor-messages.ts'
-import { headAt } from '../../ports/anchor.ts'
+} from '../../../../blocks/log/src/anchor/anchor-messages.ts'
+import {
+  decodeAnchorHead,
+  encodeAnchorHead,
+  MAX_ANCHOR_COUNT,
+  MAX_HEAD_BYTES,
+} from '../../../../packages/raftlog/src/contract/anchor-head.ts'
+import { headAt } from '../../../ports/anchor.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, utf8 } from '../support/log-support.ts'
 

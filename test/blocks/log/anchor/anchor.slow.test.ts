@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { createLog, fileAnchor, fileKeyStore, headFile, openLog } from '@leastwise/raftlog/node/parts'
+import { createLog, fileAnchor, fileKeyStore, headFile, openLog } from 'leastwise/raftlog/node/parts'
 import {
   type AnchorHead,
   type Anchoring,
@@ -14,14 +14,14 @@ import {
   type RaftLogError,
   type RollbackAnchor,
   type SealedLog,
-} from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { headAt } from '../../ports/anchor.ts'
-import { copyData } from '../../support/copy-data.ts'
-import { manualClock } from '../../support/manual-clock.ts'
-import { requires } from '../../support/probes.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { headAt } from '../../../ports/anchor.ts'
+import { copyData } from '../../../support/copy-data.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { requires } from '../../../support/probes.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { COUNTER_KEY, counted, fakeCounter, fakeFile, fakePeer } from '../support/anchor-support.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { createOn, LOG, openOn, readAll, utf8 } from '../support/log-support.ts'
@@ -463,7 +463,7 @@ describe('an anchor on a counter', () => {
 describe('a head store and its remote anchor', () => {
   it('answer a caller only about the log of that caller', async () => {
     const keeper = headStore()
-    const { encodeAnchorRequest } = await import('../../../packages/raftlog/src/extras/anchors/anchor-messages.ts')
+    const { encodeAnchorRequest } = await import('../../../../blocks/log/src/anchor/anchor-messages.ts')
     const nonce = new Uint8Array(16)
     const request = encodeAnchorRequest({ kind: 'advance', nonce, head: headAt(1n), after: null })
     await expect(keeper.answer(request, { clusterId: 'cluster-1', logId: 'node-2' })).rejects.toThrowCode('LOG_FOREIGN')
@@ -506,7 +506,7 @@ describe('a head store and its remote anchor', () => {
 
   it('refuse an answer that belongs to another request', async () => {
     const keeper = headStore()
-    const { remoteAnchor } = await import('@leastwise/raftlog/parts')
+    const { remoteAnchor } = await import('leastwise/raftlog/parts')
     const answers: Uint8Array[] = []
     const anchor = remoteAnchor({
       clusterId: 'cluster-1',

@@ -1,8 +1,8 @@
-import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
-import { type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { nodeCipherSuite as suite } from 'leastwise/raftlog/node'
+import { type RandomSource, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeFrameHead } from '../../../packages/raftlog/src/format/frame.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
+import { decodeFrameHead } from '../../../../blocks/log/src/files/frame.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 

@@ -1,7 +1,7 @@
 import { ChildProcess } from 'node:child_process'
-import { tpmCounter } from '@leastwise/raftlog/node/parts'
+import { tpmCounter } from 'leastwise/raftlog/node/parts'
 import { expect, it, vi } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 it('an abort signals no process if the program of the TPM could not start', async () => {
   using kill = vi.spyOn(ChildProcess.prototype, 'kill').mockReturnValue(false)

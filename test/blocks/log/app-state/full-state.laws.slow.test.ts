@@ -1,15 +1,10 @@
-import { RaftLogError } from '@leastwise/raftlog/parts'
 import * as fc from 'fast-check'
+import { RaftLogError } from 'leastwise/raftlog/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
-import { AppState } from '../../../../packages/raftlog/src/node/app-state/own-state.ts'
-import { parseVersionedDeciders } from '../../../../packages/raftlog/src/node/app-state/rules.ts'
-import {
-  copyOfState,
-  decodeState,
-  encodeState,
-  exactTextOf,
-} from '../../../../packages/raftlog/src/node/app-state/state-text.ts'
+import { StateHistory } from '../../../../blocks/log/src/app-state/history.ts'
+import { AppState } from '../../../../blocks/log/src/app-state/own-state.ts'
+import { parseVersionedDeciders } from '../../../../blocks/log/src/app-state/rules.ts'
+import { copyOfState, decodeState, encodeState, exactTextOf } from '../../../../blocks/log/src/app-state/state-text.ts'
 import '../../../support/seeded-laws.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
 

@@ -1,10 +1,10 @@
 // Events near the limit of a state. This file mocks no module, so the mutation tests record it.
-import { RaftLogError } from '@leastwise/raftlog/parts'
+import { RaftLogError } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
-import { AppState } from '../../../../packages/raftlog/src/node/app-state/own-state.ts'
-import { parseVersionedDeciders } from '../../../../packages/raftlog/src/node/app-state/rules.ts'
-import { decodeState, encodeState } from '../../../../packages/raftlog/src/node/app-state/state-text.ts'
+import { StateHistory } from '../../../../blocks/log/src/app-state/history.ts'
+import { AppState } from '../../../../blocks/log/src/app-state/own-state.ts'
+import { parseVersionedDeciders } from '../../../../blocks/log/src/app-state/rules.ts'
+import { decodeState, encodeState } from '../../../../blocks/log/src/app-state/state-text.ts'
 
 interface Note {
   readonly length: number

@@ -1,4 +1,4 @@
-import { keepCommand } from '@leastwise/raftlog/node/internal'
+import { keepCommand } from '@leastwise/log/app-state/keep-command.ts'
 import { describe, expect, it } from 'vitest'
 
 const MARK = Symbol('mark')

@@ -1,25 +1,25 @@
-import { RaftLogError } from '@leastwise/raftlog/parts'
 import * as fc from 'fast-check'
+import { RaftLogError } from 'leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { HeapUse } from '../../../../packages/raftlog/src/node/app-state/heap-use.ts'
-import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
-import { decodeUtf8, PIECE_LENGTH } from '../../../../packages/raftlog/src/node/app-state/large-text.ts'
+import { HeapUse } from '../../../../blocks/log/src/app-state/heap-use.ts'
+import { StateHistory } from '../../../../blocks/log/src/app-state/history.ts'
+import { decodeUtf8, PIECE_LENGTH } from '../../../../blocks/log/src/app-state/large-text.ts'
 import {
   decodePlainData,
   encodeLargePlainData,
   encodePlainData,
-} from '../../../../packages/raftlog/src/node/app-state/plain-data.ts'
-import { copyEvents } from '../../../../packages/raftlog/src/node/app-state/records.ts'
+} from '../../../../blocks/log/src/app-state/plain-data.ts'
+import { copyEvents } from '../../../../blocks/log/src/app-state/records.ts'
 import {
   copyOfState,
   decodeState,
   encodeState,
   exactTextOf,
   hasEncoding,
-} from '../../../../packages/raftlog/src/node/app-state/state-text.ts'
-import { measureTagged } from '../../../../packages/raftlog/src/node/app-state/tagged-pieces.ts'
+} from '../../../../blocks/log/src/app-state/state-text.ts'
+import { measureTagged } from '../../../../blocks/log/src/app-state/tagged-pieces.ts'
 import '../../../support/seeded-laws.ts'
-import { ownState, push } from '../../support/app-state-support.ts'
+import { ownState, push } from '../support/app-state-support.ts'
 
 const MIB = 2 ** 20
 

@@ -1,5 +1,5 @@
-import { openLogStore } from '@leastwise/raftlog/node/internal'
-import { memoryLog } from '@leastwise/raftlog/parts'
+import { openLogStore } from '@leastwise/log/app-state/log-store.ts'
+import { memoryLog } from 'leastwise/raftlog/parts'
 import { expect, it, vi } from 'vitest'
 
 const ENTRIES_BETWEEN_SNAPSHOTS = 1000

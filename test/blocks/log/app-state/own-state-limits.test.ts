@@ -1,17 +1,12 @@
-import {
-  AppState,
-  decodePlainDataListItems,
-  openLogStore,
-  parseVersionedDeciders,
-  StateHistory,
-} from '@leastwise/raftlog/node/internal'
-import { memoryLog, RaftLogError } from '@leastwise/raftlog/parts'
+import { StateHistory } from '@leastwise/log/app-state/history.ts'
+import { openLogStore } from '@leastwise/log/app-state/log-store.ts'
+import { AppState } from '@leastwise/log/app-state/own-state.ts'
+import { decodePlainDataListItems } from '@leastwise/log/app-state/plain-data.ts'
+import { parseVersionedDeciders } from '@leastwise/log/app-state/rules.ts'
+import { memoryLog, RaftLogError } from 'leastwise/raftlog/parts'
 import { describe, expect, it, vi } from 'vitest'
-import {
-  MAX_CHECK_BUDGET_BYTES,
-  MutationGuard,
-} from '../../../../packages/raftlog/src/node/app-state/mutation-guard.ts'
-import { parseTagged, stringifyTagged } from '../../../../packages/raftlog/src/node/app-state/tagged-json.ts'
+import { MAX_CHECK_BUDGET_BYTES, MutationGuard } from '../../../../blocks/log/src/app-state/mutation-guard.ts'
+import { parseTagged, stringifyTagged } from '../../../../blocks/log/src/app-state/tagged-json.ts'
 
 describe('plain data', () => {
   it('keeps an object whose key looks like a type tag', () =>

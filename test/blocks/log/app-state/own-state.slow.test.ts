@@ -1,22 +1,18 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openJournal } from '@leastwise/raftlog/node'
-import { RaftLogError } from '@leastwise/raftlog/parts'
 import * as fc from 'fast-check'
+import { openJournal } from 'leastwise/raftlog/node'
+import { RaftLogError } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
-import { decodePlainData, encodePlainData } from '../../../../packages/raftlog/src/node/app-state/plain-data.ts'
-import { MAX_NESTING_DEPTH } from '../../../../packages/raftlog/src/node/app-state/state-encoder.ts'
-import { decodeState, encodeState, exactTextOf } from '../../../../packages/raftlog/src/node/app-state/state-text.ts'
-import {
-  applyEntry,
-  decodeSnapshot,
-  encodeSnapshot,
-} from '../../../../packages/raftlog/src/node/journal/journal-records.ts'
+import { StateHistory } from '../../../../blocks/log/src/app-state/history.ts'
+import { decodePlainData, encodePlainData } from '../../../../blocks/log/src/app-state/plain-data.ts'
+import { MAX_NESTING_DEPTH } from '../../../../blocks/log/src/app-state/state-encoder.ts'
+import { decodeState, encodeState, exactTextOf } from '../../../../blocks/log/src/app-state/state-text.ts'
+import { applyEntry, decodeSnapshot, encodeSnapshot } from '../../../../blocks/log/src/journal/journal-records.ts'
 import { copySample } from '../../../support/copy-sample.ts'
-import { ownState, push, stateAfter } from '../../support/app-state-support.ts'
-import { ledger } from '../../support/ledger.ts'
-import { utf8 } from '../../support/log-support.ts'
+import { ownState, push, stateAfter } from '../support/app-state-support.ts'
+import { ledger } from '../support/ledger.ts'
+import { utf8 } from '../support/log-support.ts'
 
 const SAMPLES = join(import.meta.dirname, '../../../vectors/raftlog')
 const ROOM = 2 ** 28

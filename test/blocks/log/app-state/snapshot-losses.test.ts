@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { parseVersionedDeciders } from '../../../../packages/raftlog/src/node/app-state/rules.ts'
-import { createLossSearch } from '../../../../packages/raftlog/src/node/app-state/shared-objects.ts'
+import { parseVersionedDeciders } from '../../../../blocks/log/src/app-state/rules.ts'
+import { createLossSearch } from '../../../../blocks/log/src/app-state/shared-objects.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
 
 const withHiddenField = (): object => ({ [Symbol('id')]: 1 })

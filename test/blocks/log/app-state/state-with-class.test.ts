@@ -1,8 +1,8 @@
 // A small state that no snapshot can hold fills its log with events. The tests give that log little room.
 import { describe, expect, it } from 'vitest'
-import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
+import { StateHistory } from '../../../../blocks/log/src/app-state/history.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
-import { ownState, stateAfter } from '../../support/app-state-support.ts'
+import { ownState, stateAfter } from '../support/app-state-support.ts'
 
 const ROOM = 2000
 

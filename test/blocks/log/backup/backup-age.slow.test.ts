@@ -1,6 +1,4 @@
 import { inspect } from 'node:util'
-import { ageWrapper, systemRandom } from '@leastwise/raftlog/node/parts'
-import { anyOf, type KeyWrapper, memoryLog, unlockKeyWrapper, verifyBackup } from '@leastwise/raftlog/parts'
 import {
   Decrypter,
   Encrypter,
@@ -9,11 +7,13 @@ import {
   generateX25519Identity,
   identityToRecipient,
 } from 'age-encryption'
+import { ageWrapper, systemRandom } from 'leastwise/raftlog/node/parts'
+import { anyOf, type KeyWrapper, memoryLog, unlockKeyWrapper, verifyBackup } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { restoreBackup } from '../../../../packages/raftlog/src/extras/backup/restore-backup.ts'
-import { backupOf, inPieces, restoreOn, suite } from '../../support/backup-support.ts'
-import { crashDisk } from '../../support/crash-disk.ts'
-import { createOn, openOn, partsOn, readAll, utf8 } from '../../support/log-support.ts'
+import { restoreBackup } from '../../../../blocks/log/src/backup/restore-backup.ts'
+import { backupOf, inPieces, restoreOn, suite } from '../support/backup-support.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn, openOn, partsOn, readAll, utf8 } from '../support/log-support.ts'
 
 const KEY = new Uint8Array(32).fill(0xa9)
 

@@ -1,12 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { memoryLog, type RandomSource, unlockKeyWrapper, verifyBackup } from '@leastwise/raftlog/parts'
+import { memoryLog, type RandomSource, unlockKeyWrapper, verifyBackup } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeAnchorHead, encodeAnchorHead } from '../../../../packages/raftlog/src/anchor/anchor-head.ts'
+import { decodeAnchorHead, encodeAnchorHead } from '../../../../packages/raftlog/src/contract/anchor-head.ts'
 import { headAt } from '../../../ports/anchor.ts'
-import { backupOf, inPieces, restoreOn, suite } from '../../support/backup-support.ts'
-import { crashDisk } from '../../support/crash-disk.ts'
-import { openOn, readAll, text, utf8 } from '../../support/log-support.ts'
+import { backupOf, inPieces, restoreOn, suite } from '../support/backup-support.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { openOn, readAll, text, utf8 } from '../support/log-support.ts'
 
 const FILE = join(import.meta.dirname, '../../../vectors/raftlog/backup.json')
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')

@@ -1,5 +1,5 @@
-import { memoryLog, verifyBackup } from '@leastwise/raftlog/parts'
 import * as fc from 'fast-check'
+import { memoryLog, verifyBackup } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import {
   type Backup,
@@ -10,9 +10,9 @@ import {
   joined,
   restoreOn,
   suite,
-} from '../../support/backup-support.ts'
-import { crashDisk } from '../../support/crash-disk.ts'
-import { createOn, openOn, readAll, utf8 } from '../../support/log-support.ts'
+} from '../support/backup-support.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 
 const change = fc.oneof(
   fc.record({

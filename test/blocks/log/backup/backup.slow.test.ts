@@ -2,7 +2,7 @@ import { readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { inspect } from 'node:util'
-import { createLog, fileKeyStore, openLog, readBackupFile, restoreLog, writeBackupFile } from '@leastwise/raftlog/node'
+import { createLog, fileKeyStore, openLog, readBackupFile, restoreLog, writeBackupFile } from 'leastwise/raftlog/node'
 import {
   acceptRolledBackLog,
   clearWrapper,
@@ -12,10 +12,11 @@ import {
   type SealedLog,
   unlockKeyWrapper,
   verifyBackup,
-} from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
+import { repairOn, verifyOn } from '../../commands/log/tools-support.ts'
 import {
   backupKey,
   backupOf,
@@ -26,10 +27,9 @@ import {
   otherKey,
   restoreOn,
   suite,
-} from '../../support/backup-support.ts'
-import { crashDisk } from '../../support/crash-disk.ts'
-import { contains, createOn, LOG, openOn, readAll, text, utf8 } from '../../support/log-support.ts'
-import { repairOn, verifyOn } from '../../support/tools-support.ts'
+} from '../support/backup-support.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { contains, createOn, LOG, openOn, readAll, text, utf8 } from '../support/log-support.ts'
 
 const rotation = { snapshot: (index: bigint) => ({ index, term: 1n, data: utf8(`state ${index}`) }) }
 const lock = unlockKeyWrapper(new Uint8Array(32).fill(7), seededRandom(7))

@@ -1,6 +1,6 @@
-import { clearWrapper, type KeyWrapper, type SealedLog, type Snapshot, unlockKeyWrapper } from '@leastwise/raftlog'
+import { clearWrapper, type KeyWrapper, type SealedLog, type Snapshot, unlockKeyWrapper } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../../support/seeded-random.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk, LOSSES, type Loss, type Stop, stopsIn } from '../support/crash-disk.ts'
 import { text, utf8 } from '../support/log-support.ts'
 import { createOn, openOn } from '../support/quick-log.ts'

@@ -1,4 +1,4 @@
-import type { SealedLog } from '@leastwise/raftlog'
+import type { SealedLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { readAll, utf8 } from '../support/log-support.ts'

@@ -1,10 +1,9 @@
 import { crc32 } from 'node:zlib'
-import { clearWrapper, RaftLogError } from '@leastwise/raftlog/parts'
+import { clearWrapper, RaftLogError } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { MAX_BODY_BYTES } from '../../../packages/raftlog/src/format/frame.ts'
-import { openSealedLog } from '../../../packages/raftlog/src/log/file-log.ts'
-import { FIXTURE_NAMES, type Fixture, fixture, IDENTITY } from '../support/damaged-fixtures.ts'
-import { partsOn, text } from '../support/log-support.ts'
+import { MAX_BODY_BYTES } from '../../../../blocks/log/src/files/frame.ts'
+import { openSealedLog } from '../../../../blocks/log/src/log/file-log.ts'
+import { FIXTURE_NAMES, type Fixture, fixture, IDENTITY } from '../../commands/log/damaged-fixtures.ts'
 import {
   type Directory,
   diskOf,
@@ -14,7 +13,8 @@ import {
   salvagedLines,
   verifyOn,
   withFile,
-} from '../support/tools-support.ts'
+} from '../../commands/log/tools-support.ts'
+import { partsOn, text } from '../support/log-support.ts'
 
 const isSlow = process.env['SLOW'] === '1'
 const isLogFile = (name: string): boolean => /^\d{20}\.(?:log|snap)$/.test(name)

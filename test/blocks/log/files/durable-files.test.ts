@@ -1,12 +1,12 @@
 import { existsSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { writeBackupFile } from '@leastwise/raftlog/node'
+import { writeBackupFile } from 'leastwise/raftlog/node'
 import { describe, expect, it, vi } from 'vitest'
-import { lockDirectory } from '../../../packages/raftlog/src/node/disk/directory-lock.ts'
-import { nodeFiles } from '../../../packages/raftlog/src/node/disk/node-files.ts'
-import { requires } from '../../support/probes.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { lockDirectory } from '../../../../blocks/log/src/disk/directory-lock.ts'
+import { nodeFiles } from '../../../../blocks/log/src/disk/node-files.ts'
+import { requires } from '../../../support/probes.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 describe('a backup file', () => {
   it('is flushed completely before it gets its name', async () => {

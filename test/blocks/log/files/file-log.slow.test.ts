@@ -12,11 +12,11 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
-import { createLog, fileKeyStore, type LogOptions, openLog, systemRandom } from '@leastwise/raftlog/node'
+import { clearWrapper, unlockKeyWrapper } from 'leastwise/raftlog'
+import { createLog, fileKeyStore, type LogOptions, openLog, systemRandom } from 'leastwise/raftlog/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { requires } from '../../support/probes.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { requires } from '../../../support/probes.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { contains, readAll, utf8 } from '../support/log-support.ts'
 
 const isRoot = process.geteuid?.() === 0
@@ -227,7 +227,7 @@ describe('a log in a directory', () => {
   it('reports a full disk, and then stops', requires('Linux'), async () => {
     const options = place()
     const log = await createLog(options)
-    const { nodeFiles } = await import('@leastwise/raftlog/node/parts')
+    const { nodeFiles } = await import('leastwise/raftlog/node/parts')
     await log.close()
     // Simulate a full disk: every new file is opened as /dev/full.
     const files = nodeFiles(options.directory)
@@ -294,8 +294,8 @@ describe('fileKeyStore', () => {
 
 describe('a process that is killed while it appends', () => {
   const script = `
-    import { clearWrapper } from '@leastwise/raftlog'
-    import { fileKeyStore, openLog } from '@leastwise/raftlog/node'
+    import { clearWrapper } from 'leastwise/raftlog'
+    import { fileKeyStore, openLog } from 'leastwise/raftlog/node'
     const [directory, keyFile] = process.argv.slice(1)
     const log = await openLog({ directory, clusterId: 'cluster-1', logId: 'node-1', keys: fileKeyStore(keyFile), wrapper: clearWrapper, segmentBytes: 20000 })
     const add = async (n) => {

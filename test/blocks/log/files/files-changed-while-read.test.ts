@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { segmentName, snapshotName } from '../../../packages/raftlog/src/format/file-names.ts'
+import { segmentName, snapshotName } from '../../../../blocks/log/src/files/file-names.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 

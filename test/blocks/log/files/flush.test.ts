@@ -1,8 +1,8 @@
 import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { flusher } from '../../../packages/raftlog/src/node/disk/flush.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { flusher } from '../../../../blocks/log/src/disk/flush.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 interface Rig {
   /** Runs one flush that takes `tookMs`. Resolves with true if the flush blocked the event loop. */

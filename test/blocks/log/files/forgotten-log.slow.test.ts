@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process'
 import { expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const PROGRAM = `import { setTimeout } from 'node:timers/promises'
-  import { openRaftStorage } from '@leastwise/raftlog/node'
+  import { openRaftStorage } from 'leastwise/raftlog/node'
   async function saveAndForget() {
     const storage = await openRaftStorage({ directory: process.argv[1] })
     await storage.save({ hardState: { term: 1, vote: null, commit: 0 } })

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { Appended } from '../../../packages/raftlog/src/contract/sealed-log.ts'
-import { type Commit, type CommitLoop, commitLoop } from '../../../packages/raftlog/src/files/commit-loop.ts'
+import { type Commit, type CommitLoop, commitLoop } from '../../../../blocks/log/src/files/commit-loop.ts'
+import type { Appended } from '../../../../packages/raftlog/src/contract/sealed-log.ts'
 import { utf8 } from '../support/log-support.ts'
 
 interface Rig {

@@ -1,9 +1,9 @@
 import { cpSync, readdirSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
-import { openRaftStorage } from '@leastwise/raftlog/node'
-import type { RaftStorage } from '@leastwise/raftlog/parts'
+import { openRaftStorage } from 'leastwise/raftlog/node'
+import type { RaftStorage } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const entries = [1, 2, 3].map((index) => ({ index, term: 1, data: new Uint8Array(100) }))
 const hardState = { term: 1, vote: 'node-2', commit: 3 }

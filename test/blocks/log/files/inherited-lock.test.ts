@@ -3,9 +3,9 @@ import fsPromises from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { basename, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { lockDirectory } from '../../../packages/raftlog/src/node/disk/directory-lock.ts'
-import { requires } from '../../support/probes.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { lockDirectory } from '../../../../blocks/log/src/disk/directory-lock.ts'
+import { requires } from '../../../support/probes.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 /** Makes a call of `node:fs/promises` fail for each file whose name matches. */
 function failFor(call: 'chmod' | 'unlink', fileName: RegExp): Disposable {

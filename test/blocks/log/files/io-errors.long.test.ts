@@ -1,6 +1,6 @@
-import type { SealedLog } from '@leastwise/raftlog/parts'
+import type { SealedLog } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
+import { decodeKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { type CallFault, type FaultKind, type FaultyDisk, faultyDisk, HALVES } from '../support/faulty-disk.ts'
 import { createOn, openOn } from '../support/quick-log.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
-import { createLogRecovery } from '../../../packages/raftlog/src/node/log/log-recovery.ts'
-import { openReopenableLog } from '../../../packages/raftlog/src/node/log/reopenable-log.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { createLogRecovery } from '../../../../blocks/log/src/open/log-recovery.ts'
+import { openReopenableLog } from '../../../../blocks/log/src/open/reopenable-log.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 describe('a log that has failed', () => {
   it('takes a write that arrives while an earlier test of the full disk is ending', async () => {

@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
-import { nodeFiles } from '../../../packages/raftlog/src/node/disk/node-files.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { nodeFiles } from '../../../../blocks/log/src/disk/node-files.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const MIB = 1024 * 1024
 const content = Uint8Array.from({ length: 3 * MIB + 123 }, (_, at) => at * 31 + (at >>> 8) * 7 + (at >>> 16))

@@ -1,9 +1,9 @@
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import { type SealedLog, verifyLog } from '@leastwise/raftlog/parts'
+import { nodeCipherSuite } from 'leastwise/raftlog/node'
+import { type SealedLog, verifyLog } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { frameOffsets, inspectAll, toolKeys } from '../../commands/log/tools-support.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { contains, createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
-import { frameOffsets, inspectAll, toolKeys } from '../support/tools-support.ts'
 
 const STEP_BYTES = 512
 

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import { clearWrapper, type KeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { nodeCipherSuite } from 'leastwise/raftlog/node'
+import { clearWrapper, type KeyWrapper, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeKeyring, encodeKeyring, openKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
-import { openSealedLog } from '../../../packages/raftlog/src/log/file-log.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
+import { openSealedLog } from '../../../../blocks/log/src/log/file-log.ts'
+import { decodeKeyring, encodeKeyring, openKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { partsOn, readAll, utf8 } from '../support/log-support.ts'
 import { wrapKeyring } from '../support/stored-forms.ts'
@@ -24,7 +24,7 @@ const unhex = (digits: string): Uint8Array => new Uint8Array(Buffer.from(digits,
 
 /** The stored directories of release 0.1 that open without an error. */
 const STORED: readonly (readonly [string, Stored])[] = ['directory', 'follower', 'ahead', 'over'].flatMap((name) => {
-  const path = join(import.meta.dirname, `../../vectors/raftlog/0.1/${name}.json`)
+  const path = join(import.meta.dirname, `../../../vectors/raftlog/0.1/${name}.json`)
   const stored = JSON.parse(readFileSync(path, 'utf8')) as Stored & { readonly states?: readonly Partial<Stored>[] }
   const states = (stored.states ?? [{}]) as readonly (Partial<Stored> & { readonly code?: string | null })[]
   return states

@@ -1,22 +1,22 @@
-import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
-import { sealFrame } from '@leastwise/raftlog/parts'
+import { nodeCipherSuite as suite } from 'leastwise/raftlog/node'
+import { sealFrame } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { MAX_INDEX } from '../../../packages/raftlog/src/entry.ts'
-import { mayStandIn } from '../../../packages/raftlog/src/files/torn-tail.ts'
-import {
-  decodeHeader,
-  encodeHeader,
-  FILE_KIND,
-  type FileHeader,
-} from '../../../packages/raftlog/src/format/file-header.ts'
 import {
   decodeFrameHead,
   FRAME_TYPE,
   MAX_BODY_BYTES,
   nonceKeyOf,
   openFrame,
-} from '../../../packages/raftlog/src/format/frame.ts'
-import { decodeHardState, encodeHardState } from '../../../packages/raftlog/src/format/hard-state.ts'
+} from '../../../../blocks/log/src/files/frame.ts'
+import { mayStandIn } from '../../../../blocks/log/src/files/torn-tail.ts'
+import { MAX_INDEX } from '../../../../packages/raftlog/src/entry.ts'
+import {
+  decodeHeader,
+  encodeHeader,
+  FILE_KIND,
+  type FileHeader,
+} from '../../../../packages/raftlog/src/format/file-header.ts'
+import { decodeHardState, encodeHardState } from '../../../../packages/raftlog/src/format/hard-state.ts'
 import { encodeFrameHead } from '../support/stored-forms.ts'
 
 const key = suite.aead(new Uint8Array(32).fill(1))

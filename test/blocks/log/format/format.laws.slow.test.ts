@@ -1,25 +1,24 @@
-import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
-import { type FrameContext, type FrameHead, RaftLogError, sealFrame } from '@leastwise/raftlog/parts'
 import * as fc from 'fast-check'
+import { nodeCipherSuite as suite } from 'leastwise/raftlog/node'
+import { type FrameContext, type FrameHead, RaftLogError, sealFrame } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { termRuns } from '../../../packages/raftlog/src/files/term-runs.ts'
-import { createDek, deriveFileKey } from '../../../packages/raftlog/src/format/data-key.ts'
+import { parseFileName, segmentName, snapshotName, temporaryName } from '../../../../blocks/log/src/files/file-names.ts'
+import { decodeFrameHead, openFrame } from '../../../../blocks/log/src/files/frame.ts'
+import { termRuns } from '../../../../blocks/log/src/files/term-runs.ts'
+import { createDek, deriveFileKey } from '../../../../packages/raftlog/src/format/data-key.ts'
 import {
   decodeHeader,
   encodeHeader,
   type FileHeader,
   hasNewGeneration,
   verifyHeader,
-} from '../../../packages/raftlog/src/format/file-header.ts'
+} from '../../../../packages/raftlog/src/format/file-header.ts'
 import {
-  parseFileName,
-  segmentName,
-  snapshotName,
-  temporaryName,
-} from '../../../packages/raftlog/src/format/file-names.ts'
-import { decodeFrameHead, openFrame } from '../../../packages/raftlog/src/format/frame.ts'
-import { decodeHardState, encodeHardState, MAX_STATE_BYTES } from '../../../packages/raftlog/src/format/hard-state.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
+  decodeHardState,
+  encodeHardState,
+  MAX_STATE_BYTES,
+} from '../../../../packages/raftlog/src/format/hard-state.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import { encodeFrameHead } from '../support/stored-forms.ts'
 
 const dek = createDek(seededRandom(5))

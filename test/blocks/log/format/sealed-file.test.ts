@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createSealedFile } from '../../../packages/raftlog/src/files/sealed-file.ts'
+import { createSealedFile } from '../../../../blocks/log/src/files/sealed-file.ts'
 import { craftedLog, FIRST_SEGMENT, frame } from '../support/crafted-files.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 

@@ -1,7 +1,7 @@
-import { nodeCipherSuite as suite } from '@leastwise/raftlog/node/parts'
-import { sealFrame } from '@leastwise/raftlog/parts'
+import { nodeCipherSuite as suite } from 'leastwise/raftlog/node/parts'
+import { sealFrame } from 'leastwise/raftlog/parts'
 import { expect, test } from 'vitest'
-import { openFrame } from '../../../packages/raftlog/src/format/frame.ts'
+import { openFrame } from '../../../../blocks/log/src/files/frame.ts'
 
 test('a call with too long a header hash changes no later frame of the process', () => {
   const context = { key: suite.aead(new Uint8Array(32)), headerHash: new Uint8Array(32), life: 0 }

@@ -2,14 +2,14 @@ import { createDecipheriv, createHash, createHmac, hkdfSync } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { clearWrapper, type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { clearWrapper, type RandomSource, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { openBox } from '../../../packages/raftlog/src/keys/secretbox.ts'
-import { createSealedLog, openSealedLog } from '../../../packages/raftlog/src/log/file-log.ts'
+import { createSealedLog, openSealedLog } from '../../../../blocks/log/src/log/file-log.ts'
+import { openBox } from '../../../../packages/raftlog/src/keys/secretbox.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { partsOn, readAll, text, utf8 } from '../support/log-support.ts'
 
-const FILE = join(import.meta.dirname, '../../vectors/raftlog/directory.json')
+const FILE = join(import.meta.dirname, '../../../vectors/raftlog/directory.json')
 
 interface Vector {
   readonly clusterId: string
@@ -270,7 +270,7 @@ describe('a second, independent reader', () => {
   })
 })
 
-const FOLLOWER_FILE = join(import.meta.dirname, '../../vectors/raftlog/follower.json')
+const FOLLOWER_FILE = join(import.meta.dirname, '../../../vectors/raftlog/follower.json')
 
 /** Two states of a follower's log: after entries were replaced, and after a snapshot was installed. */
 interface FollowerVector {
@@ -383,7 +383,7 @@ async function opensAsRecorded(
   expect(log.repair?.droppedBytes ?? 0).toBe(droppedBytes)
 }
 
-const AHEAD_FILE = join(import.meta.dirname, '../../vectors/raftlog/ahead.json')
+const AHEAD_FILE = join(import.meta.dirname, '../../../vectors/raftlog/ahead.json')
 
 /** Records a segment with preallocated zeros: intact, with half of a further frame, and with a zeroed frame. */
 
@@ -439,7 +439,7 @@ describe('the recorded segments with preallocated zeros', () => {
   })
 })
 
-const OVER_FILE = join(import.meta.dirname, '../../vectors/raftlog/over.json')
+const OVER_FILE = join(import.meta.dirname, '../../../vectors/raftlog/over.json')
 
 /** A log whose last segment reuses an older file. `last` is the name of that segment. */
 interface OverVector extends TailVector {

@@ -1,6 +1,6 @@
-import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
+import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
 import { describe, expect, it, vi } from 'vitest'
-import * as logInDirectory from '../../../../packages/raftlog/src/node/log/log-in-directory.ts'
+import * as logInDirectory from '../../../../blocks/log/src/open/log-in-directory.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
 const unlockKey = generateUnlockKey()

@@ -2,8 +2,8 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, truncat
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { generateUnlockKey, memoryStore, openJournal } from '@leastwise/raftlog/node'
-import { RaftLogError } from '@leastwise/raftlog/parts'
+import { generateUnlockKey, memoryStore, openJournal } from 'leastwise/raftlog/node'
+import { RaftLogError } from 'leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { collectWarnings } from '../../../support/warnings.ts'
 

@@ -1,9 +1,9 @@
-import { memoryStore } from '@leastwise/base/node'
-import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
+import { memoryStore } from 'leastwise/identity/node'
+import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
 import { describe, expect, it, vi } from 'vitest'
-import { openLogInDirectory } from '../../../../packages/raftlog/src/node/log/log-in-directory.ts'
+import { openLogInDirectory } from '../../../../blocks/log/src/open/log-in-directory.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { utf8 } from '../../support/log-support.ts'
+import { utf8 } from '../support/log-support.ts'
 
 const unlockKey = generateUnlockKey()
 const COUNTER = { initial: 0, evolve: (count: number) => count + 1 }

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
-import { createManualClock, memoryStore } from '@leastwise/identity/node'
-import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
+import { createManualClock, memoryStore } from 'leastwise/identity/node'
+import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../support/probes.ts'
 import { mountSmallDisk } from '../../../support/small-disk.ts'

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
-import { generateUnlockKey } from '@leastwise/raftlog/node'
+import { generateUnlockKey } from 'leastwise/raftlog/node'
 import { expect, it } from 'vitest'
-import { fillSmallHeap } from '../../support/small-heap.ts'
+import { fillSmallHeap } from '../support/small-heap.ts'
 
-const PROGRAM = join(import.meta.dirname, '../../support/fill-journal.mjs')
+const PROGRAM = join(import.meta.dirname, '../support/fill-journal.mjs')
 
 it.each([
   ['directory', 'texts', 6000],

@@ -1,7 +1,7 @@
-import { generateUnlockKey, openJournal, type Store } from '@leastwise/raftlog/node'
+import { generateUnlockKey, openJournal, type Store } from 'leastwise/raftlog/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { spiedStore } from '../../../base/node/block-state/support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
+import { spiedStore } from '../../storage/state/support.ts'
 
 const unlockKey = generateUnlockKey()
 /** A journal keeps no copies of a state of this size. */

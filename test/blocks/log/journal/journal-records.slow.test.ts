@@ -1,15 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
-import { encodePlainData, StateHistory, tryEncodeState } from '@leastwise/raftlog/node/internal'
+import { StateHistory } from '@leastwise/log/app-state/history.ts'
+import { encodePlainData } from '@leastwise/log/app-state/plain-data.ts'
+import { tryEncodeState } from '@leastwise/log/app-state/state-text.ts'
 import { describe, expect, it } from 'vitest'
-import { checkpointOf } from '../../../../packages/raftlog/src/node/app-state/records.ts'
-import { encodeState } from '../../../../packages/raftlog/src/node/app-state/state-text.ts'
-import {
-  applyEntry,
-  decodeSnapshot,
-  encodeSnapshot,
-} from '../../../../packages/raftlog/src/node/journal/journal-records.ts'
-import { ownState, stateAfter } from '../../support/app-state-support.ts'
+import { checkpointOf } from '../../../../blocks/log/src/app-state/records.ts'
+import { encodeState } from '../../../../blocks/log/src/app-state/state-text.ts'
+import { applyEntry, decodeSnapshot, encodeSnapshot } from '../../../../blocks/log/src/journal/journal-records.ts'
+import { ownState, stateAfter } from '../support/app-state-support.ts'
 
 it.each([
   { exact: '["o",hunter2]' },

@@ -1,4 +1,4 @@
-import { generateUnlockKey, memoryStore, openJournal, type StoreJournalOptions } from '@leastwise/raftlog/node'
+import { generateUnlockKey, memoryStore, openJournal, type StoreJournalOptions } from 'leastwise/raftlog/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { ownStateStylesContract } from '../../../ports/own-state-styles.ts'
 import { collectWarnings } from '../../../support/warnings.ts'

@@ -12,27 +12,27 @@ import {
   operators,
   parseTrustDomain,
   recoveries,
-} from '@leastwise/identity/parts'
-import { decodeEvent, encodeEvent, generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
+} from 'leastwise/identity/parts'
+import { decodeEvent, encodeEvent, generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
 import {
   assignmentsOf,
   catalogueHistory,
   type SecretCatalogueEvent,
   type SecretCatalogueState,
   secretCatalogue,
-} from '@leastwise/secrets/parts'
-import { tokenRegistry } from '@leastwise/tokens/parts'
+} from 'leastwise/secrets/parts'
+import { tokenRegistry } from 'leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
-import { formatSpiffeBundle } from '../../../../packages/identity/src/extras/spiffe/bundle.ts'
+import { touchedSecrets } from '../../../../manager/packages/manager/src/secrets/touched-secrets.ts'
+import { formatSpiffeBundle } from '../../../../packages/identity/src/federation/bundle.ts'
 import { secretHasValue } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
-import { touchedSecrets } from '../../../../packages/secrets/src/catalogue/touched-secrets.ts'
-import { ofNode } from '../../../identity/support/eviction-support.ts'
-import { crossed, start, testRoot } from '../../../identity/support/rotation-support.ts'
-import { bytesOf, createSecret, grantTask, textOf } from '../../../secrets/catalogue/catalogue-driver.ts'
+import { bytesOf, createSecret, grantTask, textOf } from '../../../packages/secrets/catalogue/catalogue-driver.ts'
 import { copyData } from '../../../support/copy-data.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testCluster, testNodeId } from '../../../support/test-authority.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
+import { ofNode } from '../../membership/support/eviction-support.ts'
+import { crossed, start, testRoot } from '../../membership/support/rotation-support.ts'
 
 const unlockKey = generateUnlockKey()
 const newDirectory = (): string => join(tempDir(), 'journal')

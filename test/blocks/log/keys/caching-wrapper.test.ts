@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { createLog, fileKeyStore, nodeCipherSuite, openLog, systemRandom } from '@leastwise/raftlog/node'
+import { createLog, fileKeyStore, nodeCipherSuite, openLog, systemRandom } from 'leastwise/raftlog/node'
 import {
   anyOf,
   createBackup,
@@ -9,10 +9,10 @@ import {
   openEnvelope,
   unlockKeyWrapper,
   verifyBackup,
-} from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { ownWrapper, unwrapOwnKey } from '../../../packages/base/src/copies/unwrapped-keys.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { ownWrapper, unwrapOwnKey } from '../../../../packages/base/src/copies/unwrapped-keys.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const IDS = { clusterId: 'shop', logId: 'node-1' }
 const PORTS = { suite: nodeCipherSuite, random: systemRandom }

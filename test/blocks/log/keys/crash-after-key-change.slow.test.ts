@@ -1,9 +1,9 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { generateUnlockKey, openJournal, openRaftStorage, systemRandom } from '@leastwise/raftlog/node'
-import { acceptRolledBackLog, memoryAnchor, type SealedLog, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { generateUnlockKey, openJournal, openRaftStorage, systemRandom } from 'leastwise/raftlog/node'
+import { acceptRolledBackLog, memoryAnchor, type SealedLog, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
-import { collectWarnings } from '../../support/warnings.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn } from '../support/log-support.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
-import type { Damage } from '../../support/damaging-store.ts'
-import { DATA, MemoryKeys, NEXT_KEY, open, setUp, wrapperFor } from '../envelope/envelope-bed.ts'
+import { DATA, MemoryKeys, NEXT_KEY, open, setUp, wrapperFor } from '../../../packages/raftlog/envelope/envelope-bed.ts'
+import type { Damage } from '../../../support/damaging-store.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 

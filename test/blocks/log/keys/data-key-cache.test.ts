@@ -1,9 +1,9 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { inspect } from 'node:util'
-import { clearWrapper, type KeyWrapper } from '@leastwise/raftlog'
+import { clearWrapper, type KeyWrapper } from 'leastwise/raftlog'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { dataKeyCache } from '../../../packages/raftlog/src/node/keys/data-key-cache.ts'
-import { manualClock } from '../../support/manual-clock.ts'
+import { dataKeyCache } from '../../../../blocks/log/src/keys/data-key-cache.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 

@@ -1,8 +1,8 @@
-import { clearWrapper, derivedKeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { clearWrapper, derivedKeyWrapper, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../support/seeded-random.ts'
-import { crashDisk } from '../../support/crash-disk.ts'
-import { createOn, openOn, readAll, utf8 } from '../../support/log-support.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 
 const KEK = seededRandom(21).bytes(32)
 const PLAIN = seededRandom(22).bytes(64)

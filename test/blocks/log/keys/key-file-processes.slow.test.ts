@@ -3,11 +3,11 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { openEnvelope } from '@leastwise/raftlog'
-import { fileKeyStore, generateUnlockKey, nodeCipherSuite, openJournal, systemRandom } from '@leastwise/raftlog/node'
+import { openEnvelope } from 'leastwise/raftlog'
+import { fileKeyStore, generateUnlockKey, nodeCipherSuite, openJournal, systemRandom } from 'leastwise/raftlog/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { requires } from '../../support/probes.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { requires } from '../../../support/probes.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const ROUNDS = Number(process.env['RACE_ROUNDS'] ?? 10)
 const ONE = Uint8Array.of(1)

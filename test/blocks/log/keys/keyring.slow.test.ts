@@ -1,17 +1,17 @@
 import { inspect } from 'node:util'
-import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
-import { clearWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import * as fc from 'fast-check'
+import { nodeCipherSuite as suite } from 'leastwise/raftlog/node'
+import { clearWrapper, RaftLogError, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { createDek, dekId } from '../../../packages/raftlog/src/format/data-key.ts'
+import { createDek, dekId } from '../../../../packages/raftlog/src/format/data-key.ts'
 import {
   decodeKeyring,
   encodeKeyring,
   type Keyring,
   type OpenKeyring,
   openKeyring,
-} from '../../../packages/raftlog/src/keys/keyring.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
+} from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import { contains } from '../support/log-support.ts'
 import { wrapKeyring } from '../support/stored-forms.ts'
 

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
-import { anyOf, type KeyWrapper } from '@leastwise/raftlog'
-import { createLog, openLog } from '@leastwise/raftlog/node'
+import { anyOf, type KeyWrapper } from 'leastwise/raftlog'
+import { createLog, openLog } from 'leastwise/raftlog/node'
 import { describe, expect, it, vi } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
-import { DATA, KEY, MemoryKeys, open, setUp, wrapperFor } from './envelope-bed.ts'
+import { DATA, KEY, MemoryKeys, open, setUp, wrapperFor } from '../../../packages/raftlog/envelope/envelope-bed.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 /** Like a key of AWS KMS, it throws for the ciphertext of another key. */
 function kmsKey(byte: number, id = `kms-${byte}`) {

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
-import { createLog, openLog } from '../../../packages/raftlog/src/node/log/open-log.ts'
-import { tempDir } from '../../support/temp-dir.ts'
-import { MemoryKeys, wrapperFor } from '../envelope/envelope-bed.ts'
+import { createLog, openLog } from '../../../../blocks/log/src/open/open-log.ts'
+import { MemoryKeys, wrapperFor } from '../../../packages/raftlog/envelope/envelope-bed.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { readAll, utf8 } from '../support/log-support.ts'
 
 vi.mock('node:timers/promises', async (original) => ({ ...(await original()), setTimeout: async () => undefined }))

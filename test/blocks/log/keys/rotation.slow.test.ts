@@ -1,8 +1,8 @@
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import { clearWrapper, type KeyWrapper, type SealedLog, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { nodeCipherSuite } from 'leastwise/raftlog/node'
+import { clearWrapper, type KeyWrapper, type SealedLog, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeKeyring, openKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
+import { decodeKeyring, openKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { contains, createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 

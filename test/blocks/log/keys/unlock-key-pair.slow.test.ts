@@ -2,10 +2,10 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { generateUnlockKey, openJournal, openRaftStorage, type RaftStorageOptions } from '@leastwise/raftlog/node'
+import { generateUnlockKey, openJournal, openRaftStorage, type RaftStorageOptions } from 'leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
-import { copyData } from '../../support/copy-data.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { copyData } from '../../../support/copy-data.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 type Options = RaftStorageOptions
 

@@ -6,7 +6,7 @@ import {
   passphraseWrapper,
   systemRandom,
   webCryptoWrapper,
-} from '@leastwise/raftlog/node/parts'
+} from 'leastwise/raftlog/node/parts'
 import {
   anyOf,
   combineShares,
@@ -16,22 +16,22 @@ import {
   splitUnlockKey,
   unlockKeyWrapper,
   verifyBackup,
-} from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createUnlockKeys } from '../../../../blocks/log/src/keys/unlock-keys.ts'
 import { ownWrapper } from '../../../../packages/base/src/copies/unwrapped-keys.ts'
 import { encodeUnlockKey } from '../../../../packages/base/src/text/unlock-key-text.ts'
-import { labelledHash } from '../../../../packages/raftlog/src/extras/key-wrappers/labelled-hash.ts'
-import { parseShare } from '../../../../packages/raftlog/src/extras/key-wrappers/share-text.ts'
 import { keyOfSalt, SALTED_MARK, WRAPPER_SALT_BYTES } from '../../../../packages/raftlog/src/keys/key-wrapper.ts'
 import { hash512 } from '../../../../packages/raftlog/src/keys/secretbox.ts'
-import { createUnlockKeys } from '../../../../packages/raftlog/src/node/keys/unlock-keys.ts'
+import { labelledHash } from '../../../../packages/raftlog/src/wrappers/labelled-hash.ts'
+import { parseShare } from '../../../../packages/raftlog/src/wrappers/share-text.ts'
 import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { cipherKeysOf, isWiped, watchBuffers } from '../../../support/watched-buffers.ts'
-import { backupOf, backupOptions, inPieces, suite } from '../../support/backup-support.ts'
-import { crashDisk } from '../../support/crash-disk.ts'
-import { startPlugIn } from '../../support/keepers-plug-in.ts'
-import { createOn, openOn, utf8 } from '../../support/log-support.ts'
+import { startPlugIn } from '../../external/kms/keepers-plug-in.ts'
+import { backupOf, backupOptions, inPieces, suite } from '../support/backup-support.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn, openOn, utf8 } from '../support/log-support.ts'
 
 const newKey = (): Uint8Array<ArrayBuffer> => new Uint8Array(randomBytes(32))
 const quickPassphrase = (): KeyWrapper =>

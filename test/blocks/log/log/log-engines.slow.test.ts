@@ -1,10 +1,10 @@
 import { join } from 'node:path'
-import { clearWrapper, memoryLog } from '@leastwise/raftlog'
-import { createLog, fileKeyStore, openLog } from '@leastwise/raftlog/node'
-import { logEngineContract } from '../ports/log-engine.ts'
-import { tempDir } from '../support/temp-dir.ts'
-import { crashDisk } from './support/crash-disk.ts'
-import { createOn, openOn } from './support/log-support.ts'
+import { clearWrapper, memoryLog } from 'leastwise/raftlog'
+import { createLog, fileKeyStore, openLog } from 'leastwise/raftlog/node'
+import { logEngineContract } from '../../../ports/log-engine.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn, openOn } from '../support/log-support.ts'
 
 logEngineContract('memory', () => ({ create: async () => memoryLog() }))
 

@@ -1,8 +1,8 @@
-import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import * as fc from 'fast-check'
+import { memoryLog, type SealedLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import { crashDisk } from './support/crash-disk.ts'
-import { createOn, openOn, readAll } from './support/log-support.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn, openOn, readAll } from '../support/log-support.ts'
 
 type Step =
   | { readonly do: 'append'; readonly sizes: readonly number[]; readonly raise: boolean }

@@ -1,10 +1,10 @@
 import { inspect } from 'node:util'
-import { clearWrapper, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { clearWrapper, RaftLogError, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { decodeKeyring } from '../../packages/raftlog/src/keys/keyring.ts'
-import { seededRandom } from '../support/seeded-random.ts'
-import { crashDisk } from './support/crash-disk.ts'
-import { createOn, openOn, readAll, utf8 } from './support/log-support.ts'
+import { decodeKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 
 const MARK = 'MARKED-SECRET'
 const kek = new Uint8Array(32).fill(0x5a)

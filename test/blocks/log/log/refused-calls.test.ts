@@ -1,8 +1,8 @@
-import { clearWrapper, createRaftStorage, type SealedLog } from '@leastwise/raftlog/parts'
+import { clearWrapper, createRaftStorage, type SealedLog } from 'leastwise/raftlog/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { MAX_ENTRY_BYTES } from '../../packages/raftlog/src/entry.ts'
-import { crashDisk } from './support/crash-disk.ts'
-import { createOn, openOn, readAll, utf8 } from './support/log-support.ts'
+import { MAX_ENTRY_BYTES } from '../../../../packages/raftlog/src/entry.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 
 const data = utf8('a')
 const snapshotAt = (index: bigint) => ({ index, term: 1n, data })

@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type HardState, memoryLog, type SealedLog } from '@leastwise/raftlog/parts'
+import { type HardState, memoryLog, type SealedLog } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { crashDisk } from './support/crash-disk.ts'
-import { createOn, openOn, text, utf8 } from './support/log-support.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn, openOn, text, utf8 } from '../support/log-support.ts'
 
-const DIRECTORY = join(import.meta.dirname, '../vectors/raftlog/scenarios')
+const DIRECTORY = join(import.meta.dirname, '../../../vectors/raftlog/scenarios')
 const files = readdirSync(DIRECTORY).filter((name) => name.endsWith('.txt'))
 
 interface Place {

@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { openRaftStorage } from '@leastwise/raftlog/node'
+import { openRaftStorage } from 'leastwise/raftlog/node'
 import { expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const ENTRY_BYTES = 300_000
 

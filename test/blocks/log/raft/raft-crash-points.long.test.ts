@@ -1,4 +1,4 @@
-import type { SealedLog } from '@leastwise/raftlog'
+import type { SealedLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { crashDisk, LOSSES, stopsIn } from '../support/crash-disk.ts'
 import {

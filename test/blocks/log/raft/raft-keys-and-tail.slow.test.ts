@@ -1,13 +1,13 @@
 import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { generateUnlockKey, openRaftStorage } from '@leastwise/raftlog/node'
-import { createRaftStorage, memoryLog, type RaftEntry, type RaftStorage } from '@leastwise/raftlog/parts'
+import { generateUnlockKey, openRaftStorage } from 'leastwise/raftlog/node'
+import { createRaftStorage, memoryLog, type RaftEntry, type RaftStorage } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { repairOn, verifyOn } from '../../commands/log/tools-support.ts'
 import { crashDisk, stopsIn } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, text, utf8 } from '../support/log-support.ts'
 import { checkSurvivor, live, locked, rotation, type Steps, sights, words } from '../support/raft-lives.ts'
-import { repairOn, verifyOn } from '../support/tools-support.ts'
 
 /** Entries from `index` on, with these terms. */
 const entriesFrom = (index: number, ...terms: readonly number[]): RaftEntry[] =>
@@ -16,7 +16,7 @@ const held = (storage: RaftStorage): string[] => storage.entries(storage.firstIn
 const hardState = { term: 3, vote: 'b', commit: 2 }
 
 function sample(name: string): { readonly directory: string; readonly unlockKey?: string } {
-  const path = join(import.meta.dirname, `../../vectors/raftlog/${name}.json`)
+  const path = join(import.meta.dirname, `../../../vectors/raftlog/${name}.json`)
   const { key, files } = JSON.parse(readFileSync(path, 'utf8')) as { key?: string; files: Record<string, string> }
   const directory = tempDir()
   mkdirSync(join(directory, 'log'), 0o700)

@@ -1,18 +1,18 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { generateUnlockKey, openJournal, openRaftStorage } from '@leastwise/raftlog/node'
+import { generateUnlockKey, openJournal, openRaftStorage } from 'leastwise/raftlog/node'
 import {
   createRaftStorage,
   memoryLog,
   type RaftEntry,
   type RaftStorage,
   type RaftUpdate,
-} from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { MAX_ENTRY_BYTES } from '../../../packages/raftlog/src/entry.ts'
-import { requires } from '../../support/probes.ts'
-import { mountSmallDisk } from '../../support/small-disk.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { MAX_ENTRY_BYTES } from '../../../../packages/raftlog/src/entry.ts'
+import { requires } from '../../../support/probes.ts'
+import { mountSmallDisk } from '../../../support/small-disk.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { type CrashDisk, stopsIn } from '../support/crash-disk.ts'
 import { createOn, openOn, text, utf8 } from '../support/log-support.ts'
 
@@ -36,7 +36,7 @@ const FOLLOWER: readonly RaftUpdate[] = [
 
 describe('a Raft storage', () => {
   it('opens the stored directory of release 0.4.0, and accepts further writes', async () => {
-    const path = join(import.meta.dirname, '../../vectors/raftlog/raft-storage.json')
+    const path = join(import.meta.dirname, '../../../vectors/raftlog/raft-storage.json')
     if (process.env['UPDATE_VECTORS'] === '1') {
       const [directory, unlockKey] = [tempDir(), generateUnlockKey()]
       const storage = await openRaftStorage({ directory, unlockKey })

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
-import { openRaftStorage } from '@leastwise/raftlog/node'
-import type { RaftStorage } from '@leastwise/raftlog/parts'
+import { openRaftStorage } from 'leastwise/raftlog/node'
+import type { RaftStorage } from 'leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { utf8 } from '../support/log-support.ts'
 
 const entry = (index: number, term = 1, text = `entry ${index}`) => ({ index, term, data: utf8(text) })

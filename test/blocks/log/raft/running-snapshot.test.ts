@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { createRaftStorage, memoryLog } from '@leastwise/raftlog/parts'
+import { createRaftStorage, memoryLog } from 'leastwise/raftlog/parts'
 import { expect, it, vi } from 'vitest'
 
 const data = Uint8Array.of(1)

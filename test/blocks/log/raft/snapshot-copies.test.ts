@@ -1,8 +1,8 @@
 import { join } from 'node:path'
-import { createLog, fileKeyStore, openRaftStorage } from '@leastwise/raftlog/node/parts'
-import { clearWrapper } from '@leastwise/raftlog/parts'
+import { createLog, fileKeyStore, openRaftStorage } from 'leastwise/raftlog/node/parts'
+import { clearWrapper } from 'leastwise/raftlog/parts'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const data = new Uint8Array(12_345).fill(7)
 

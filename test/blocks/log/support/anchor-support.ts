@@ -1,4 +1,4 @@
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { nodeCipherSuite } from 'leastwise/raftlog/node'
 import {
   counterAnchor,
   type HeadFile,
@@ -6,8 +6,8 @@ import {
   type MonotonicCounter,
   type RollbackAnchor,
   remoteAnchor,
-} from '@leastwise/raftlog/parts'
-import { seededRandom } from '../../support/seeded-random.ts'
+} from 'leastwise/raftlog/parts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import { CLUSTER, LOG } from './log-support.ts'
 
 /** A counter in memory that can fail before or after an increment. */

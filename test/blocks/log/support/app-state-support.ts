@@ -1,7 +1,7 @@
-import { RaftLogError } from '@leastwise/raftlog/parts'
-import type { StateHistory } from '../../../packages/raftlog/src/node/app-state/history.ts'
-import { AppState } from '../../../packages/raftlog/src/node/app-state/own-state.ts'
-import { parseVersionedDeciders } from '../../../packages/raftlog/src/node/app-state/rules.ts'
+import { RaftLogError } from 'leastwise/raftlog/parts'
+import type { StateHistory } from '../../../../blocks/log/src/app-state/history.ts'
+import { AppState } from '../../../../blocks/log/src/app-state/own-state.ts'
+import { parseVersionedDeciders } from '../../../../blocks/log/src/app-state/rules.ts'
 
 export const ownState = (decider: object): AppState =>
   new AppState({ name: 'the state', Refusal: RaftLogError, rules: parseVersionedDeciders('test', decider) })

@@ -1,4 +1,4 @@
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { nodeCipherSuite } from 'leastwise/raftlog/node'
 import {
   type BackupOptions,
   type BackupReceipt,
@@ -7,9 +7,9 @@ import {
   type RestoredBackup,
   type SealedLogParts,
   unlockKeyWrapper,
-} from '@leastwise/raftlog/parts'
-import { restoreBackup } from '../../../packages/raftlog/src/extras/backup/restore-backup.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
+} from 'leastwise/raftlog/parts'
+import { restoreBackup } from '../../../../blocks/log/src/backup/restore-backup.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import type { CrashDisk } from './crash-disk.ts'
 import { CLUSTER, LOG, partsOn } from './log-support.ts'
 

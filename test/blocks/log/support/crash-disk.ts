@@ -1,6 +1,6 @@
-import { RaftLogError } from '@leastwise/raftlog'
-import type { AppendHandle, KeyStore, LogFiles, WriteAhead } from '@leastwise/raftlog/parts'
-import { seededRandom } from '../../support/seeded-random.ts'
+import { RaftLogError } from 'leastwise/raftlog'
+import type { AppendHandle, KeyStore, LogFiles, WriteAhead } from 'leastwise/raftlog/parts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 
 interface Inode {
   bytes: Uint8Array

@@ -5,7 +5,7 @@ import {
   RaftLogError,
   type ReadHandle,
   type WriteAhead,
-} from '@leastwise/raftlog/parts'
+} from 'leastwise/raftlog/parts'
 import type { CrashDisk } from './crash-disk.ts'
 
 /**

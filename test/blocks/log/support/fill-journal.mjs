@@ -1,6 +1,6 @@
 // Runs `fill-heap.mjs` on a journal in the working directory.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { openJournal } from '@leastwise/raftlog/node'
+import { openJournal } from 'leastwise/raftlog/node'
 import { decider, fillHeap } from './fill-heap.mjs'
 
 const [storage, unlockKey, kind, storedCount] = process.argv.slice(2)

@@ -4,8 +4,8 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
-import { openEnvelope } from '@leastwise/raftlog'
-import { fileKeyStore, nodeCipherSuite, openJournal, systemRandom } from '@leastwise/raftlog/node'
+import { openEnvelope } from 'leastwise/raftlog'
+import { fileKeyStore, nodeCipherSuite, openJournal, systemRandom } from 'leastwise/raftlog/node'
 
 let stepsLeft = Number(process.argv[2] ?? Number.POSITIVE_INFINITY)
 let isSaving = false

@@ -28,7 +28,7 @@ for (const owner of [fs, fs.promises, Object.getPrototypeOf(handle)]) {
 }
 syncBuiltinESMExports()
 
-const { openJournal, openRaftStorage } = await import('@leastwise/raftlog/node')
+const { openJournal, openRaftStorage } = await import('leastwise/raftlog/node')
 if (kind === 'lock') {
   const storage = await openRaftStorage({ directory })
   remaining = Number(number)

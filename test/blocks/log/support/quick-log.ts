@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import type { CipherSuite, SealedLog, SealedLogParts } from '@leastwise/raftlog/parts'
+import { nodeCipherSuite } from 'leastwise/raftlog/node'
+import type { CipherSuite, SealedLog, SealedLogParts } from 'leastwise/raftlog/parts'
 import type { CrashDisk } from './crash-disk.ts'
 import * as real from './log-support.ts'
 

@@ -1,6 +1,6 @@
-import { clearWrapper, memoryLog, type SealedLog, unlockKeyWrapper } from '@leastwise/raftlog'
+import { clearWrapper, memoryLog, type SealedLog, unlockKeyWrapper } from 'leastwise/raftlog'
 import { expect } from 'vitest'
-import { seededRandom } from '../../support/seeded-random.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import type { CrashDisk } from './crash-disk.ts'
 import { readAll, text, utf8 } from './log-support.ts'
 import { createOn, openOn } from './quick-log.ts'

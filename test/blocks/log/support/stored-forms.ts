@@ -1,10 +1,10 @@
 // Reads and writes single stored values, so that a test can inspect or forge them.
-import type { CipherSuite, KeyWrapper } from '@leastwise/raftlog'
-import { parseShare, type ShareLabel } from '../../../packages/raftlog/src/extras/key-wrappers/share-text.ts'
-import { dekId } from '../../../packages/raftlog/src/format/data-key.ts'
-import type { FoundHead } from '../../../packages/raftlog/src/format/frame.ts'
-import { decodeWrappings } from '../../../packages/raftlog/src/keys/any-of-format.ts'
-import type { Keyring, OpenKey, OpenKeyring } from '../../../packages/raftlog/src/keys/keyring.ts'
+import type { CipherSuite, KeyWrapper } from 'leastwise/raftlog'
+import type { FoundHead } from '../../../../blocks/log/src/files/frame.ts'
+import { dekId } from '../../../../packages/raftlog/src/format/data-key.ts'
+import { decodeWrappings } from '../../../../packages/raftlog/src/keys/any-of-format.ts'
+import type { Keyring, OpenKey, OpenKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { parseShare, type ShareLabel } from '../../../../packages/raftlog/src/wrappers/share-text.ts'
 
 /** Returns the ids of the wrappers in a key that `anyOf` has wrapped. Returns null for other wrapped keys. */
 export const wrapperIdsOf = (wrapped: Uint8Array): readonly string[] | null =>

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-import { createNodeKey, systemPorts, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, systemPorts, systemVerifier } from 'leastwise/identity/node'
 import {
   createCsr,
   issueCertificate,
@@ -9,13 +9,13 @@ import {
   verifyOperator,
   verifyPeer,
   verifySvid,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { testCluster, testNodeId } from '../../support/test-authority.ts'
-import { wrong } from '../blocks/support.ts'
-import { NOW } from '../support/external-support.ts'
-import { OPENSSL, SERVER } from '../support/forge.ts'
-import { BINDS_NAMES, forgedCa } from '../support/forged-ca.ts'
+import { OPENSSL, SERVER } from '../../../packages/identity/support/forge.ts'
+import { testCluster, testNodeId } from '../../../support/test-authority.ts'
+import { NOW } from '../../external/support/external-support.ts'
+import { BINDS_NAMES, forgedCa } from '../../external/support/forged-ca.ts'
+import { wrong } from '../support.ts'
 import { HOST, namesIn } from './support.ts'
 
 const { authority, root, clusterId } = await testCluster()

@@ -1,7 +1,7 @@
 // The key of a web server has leaked. Its certificate is from the cluster's own root.
 import { describe, expect, it } from 'vitest'
-import { ANONYMOUS, openServer, send, V1 } from '../blocks/protocol/support.ts'
-import { ask, newCsr } from '../blocks/support.ts'
+import { ANONYMOUS, openServer, send, V1 } from '../protocol/support.ts'
+import { ask, newCsr } from '../support.ts'
 import { hosts, servePair, visit, watchPairs } from './support.ts'
 
 describe('the host certificate of a manager of the blocks', () => {

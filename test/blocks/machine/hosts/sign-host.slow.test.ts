@@ -1,4 +1,4 @@
-import { createCsr, selfSignedRoot } from '@leastwise/identity'
+import { createCsr, selfSignedRoot } from 'leastwise/identity'
 import {
   type BlockEvent,
   type CaOptions,
@@ -10,15 +10,15 @@ import {
   openCa,
   openIdentity,
   systemPorts,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
-import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
-import { testCluster } from '../../support/test-authority.ts'
-import rsaRequests from '../../vectors/identity/rsa-requests.json' with { type: 'json' }
-import { ANONYMOUS, call, openServer, send, V1, watchWarnings } from '../blocks/protocol/support.ts'
-import { copyOf } from '../blocks/return-support.ts'
-import { DAY, HOUR } from '../blocks/running-clock.ts'
-import { closedAtEnd, newCsr, newGrant, wrong } from '../blocks/support.ts'
+import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
+import { testCluster } from '../../../support/test-authority.ts'
+import rsaRequests from '../../../vectors/identity/rsa-requests.json' with { type: 'json' }
+import { ANONYMOUS, call, openServer, send, V1, watchWarnings } from '../protocol/support.ts'
+import { copyOf } from '../return-support.ts'
+import { DAY, HOUR } from '../running-clock.ts'
+import { closedAtEnd, newCsr, newGrant, wrong } from '../support.ts'
 import { HOST, hosts, leafIn, namesIn, pemOfKey, servePair, signPair, visit, watchPairs } from './support.ts'
 
 const open = async (options: Omit<CaOptions, 'directory'> = {}): Promise<OpenCa> =>

@@ -1,10 +1,10 @@
 // Web servers with host certificates, and clients that know only a root.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createServer } from 'node:https'
-import { type Certificate, createCsr, parseCertificateChain } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, type OpenCa, type OpenIdentity } from '@leastwise/identity/node'
-import { until } from '../../support/until.ts'
-import { ask, listen } from '../blocks/support.ts'
+import { type Certificate, createCsr, parseCertificateChain } from 'leastwise/identity'
+import { createNodeKey, exportPrivateKey, type OpenCa, type OpenIdentity } from 'leastwise/identity/node'
+import { until } from '../../../support/until.ts'
+import { ask, listen } from '../support.ts'
 
 export interface HostPair {
   readonly cert: string

@@ -1,11 +1,11 @@
 import { once } from 'node:events'
-import { selfSignedRoot } from '@leastwise/identity'
-import { createManualClock, createNodeKey, exportPrivateKey, memoryStore, systemPorts } from '@leastwise/identity/node'
+import { selfSignedRoot } from 'leastwise/identity'
+import { createManualClock, createNodeKey, exportPrivateKey, memoryStore, systemPorts } from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { until } from '../../support/until.ts'
-import { openServer, watchWarnings } from '../blocks/protocol/support.ts'
-import { DAY, HOUR } from '../blocks/running-clock.ts'
-import { followUntil } from '../blocks/support.ts'
+import { until } from '../../../support/until.ts'
+import { openServer, watchWarnings } from '../protocol/support.ts'
+import { DAY, HOUR } from '../running-clock.ts'
+import { followUntil } from '../support.ts'
 import { hosts, leafIn, serveHost, visit } from './support.ts'
 
 /** Sends one request after another. The returned function ends that, and gives the different results. */

@@ -1,5 +1,5 @@
 // A rotation does not wait for an expired worker, and that worker still returns with its id.
-import { createCsr, parseCertificateChain, selfSignedRoot } from '@leastwise/identity'
+import { createCsr, parseCertificateChain, selfSignedRoot } from 'leastwise/identity'
 import {
   type Ca,
   createManualClock,
@@ -8,11 +8,11 @@ import {
   memoryStore,
   openIdentity,
   systemPorts,
-} from '@leastwise/identity/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { readEntries, readSignedList } from '../../../../packages/identity/src/eviction/list-codec.ts'
-import { decodeListRoots } from '../../../../packages/identity/src/node/blocks/list-roots.ts'
+import { readEntries, readSignedList } from '../../../../blocks/membership/src/eviction/list-codec.ts'
+import { decodeListRoots } from '../../../../blocks/server/src/protocol/list-roots.ts'
 import { until } from '../../../support/until.ts'
 import { noPeer } from '../return-support.ts'
 import { closedAtEnd, listen, memoryCa, newGrant } from '../support.ts'

@@ -1,4 +1,4 @@
-import type { BlockEvent } from '@leastwise/identity/node'
+import type { BlockEvent } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { ask, newCsr, serve, wrong } from '../support.ts'
 import { ANONYMOUS, call, openServer } from './support.ts'

@@ -1,5 +1,5 @@
 import { connect } from 'node:net'
-import { createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
+import { createManualClock, memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
 import { until } from '../../../support/until.ts'
 import { newGrant, wrong } from '../support.ts'

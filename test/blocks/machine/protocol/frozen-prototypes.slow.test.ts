@@ -7,7 +7,7 @@ import { listen } from '../support.ts'
 import { DOWN, openServer } from './support.ts'
 
 const WORKER = `
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 const { url, silent, endless, down, token, directory } = JSON.parse(process.argv[1])
 for (const kind of [Object, Function, Array, Error, TypeError, Promise]) Object.freeze(kind.prototype)
 

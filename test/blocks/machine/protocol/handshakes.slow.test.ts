@@ -1,6 +1,6 @@
 import { connect, createServer, type Socket } from 'node:net'
 import { asError } from '@leastwise/base'
-import { createManualClock } from '@leastwise/identity/node'
+import { createManualClock } from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { listenForTest } from '../../../support/forward-proxy.ts'
 import { DOWN, openServer } from './support.ts'

@@ -1,5 +1,5 @@
 // The stores of a CA and of a worker whose certificate has expired before one or more root rotations.
-import { createManualClock, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
+import { createManualClock, memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
 import { newGrant } from '../support.ts'
 
 export const HOUR_MS = 3_600_000

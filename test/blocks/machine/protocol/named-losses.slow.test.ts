@@ -1,9 +1,9 @@
 // A restore has lost an eviction that the server has noted. Its workers refuse that node too.
 import { writeFileSync } from 'node:fs'
-import { type Identity, memoryStore, openIdentity } from '@leastwise/identity/node'
+import { type Identity, memoryStore, openIdentity } from 'leastwise/identity/node'
 import { expect, it, vi } from 'vitest'
-import { noEvictions } from '../../../../packages/identity/src/eviction/eviction-view.ts'
-import { trackNamedLosses } from '../../../../packages/identity/src/node/blocks/identity/named-losses.ts'
+import { trackNamedLosses } from '../../../../blocks/machine/src/identity/named-losses.ts'
+import { noEvictions } from '../../../../blocks/membership/src/eviction/eviction-view.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 import { closedAtEnd, listen } from '../support.ts'

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Csr, createCsr, parseCsr, type Signer } from '@leastwise/identity'
+import { type Csr, createCsr, parseCsr, type Signer } from 'leastwise/identity'
 import {
   createNodeKey,
   memoryStore,
@@ -7,10 +7,10 @@ import {
   openIdentity,
   type ServeHttpsOptions,
   type Store,
-} from '@leastwise/identity/node'
-import { type JoinTokens, openJoinTokens } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { type JoinTokens, openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
-import { createReturnRequest } from '../../../../packages/identity/src/node/blocks/return-request.ts'
+import { createReturnRequest } from '../../../../blocks/server/src/protocol/return-request.ts'
 import { noPeer } from '../return-support.ts'
 import { closedAtEnd, listen, newCsr } from '../support.ts'
 import { ANONYMOUS, call } from './support.ts'

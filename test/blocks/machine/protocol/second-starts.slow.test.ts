@@ -1,10 +1,10 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
-import { hosts, serveHost, visit } from '../../hosts/support.ts'
+import { hosts, serveHost, visit } from '../hosts/support.ts'
 import { closedAtEnd, listen } from '../support.ts'
 import { openServer, watchWarnings } from './support.ts'
 
@@ -39,7 +39,7 @@ describe('a second bundled copy of the package', () => {
   it("serves joins, renewals, host certificates and evictions with the first copy's blocks", async () => {
     const { ca, tokens, secrets, ...server } = await openServer({ hosts })
     vi.resetModules()
-    const copy = await import('@leastwise/identity/node')
+    const copy = await import('leastwise/identity/node')
     expect(copy.openIdentity).not.toBe(openIdentity)
     const me = closedAtEnd(await copy.openIdentity({ store: memoryStore(), ca }))
     const url = await listen(me.serveHttps({ tokens, secrets }))

@@ -2,7 +2,7 @@ import { createHash, createPublicKey, sign, verify, X509Certificate } from 'node
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:tls'
-import { parseCertificate, parseCertificateChain, parseClusterId, parseCsr } from '@leastwise/identity'
+import { parseCertificate, parseCertificateChain, parseClusterId, parseCsr } from 'leastwise/identity'
 import {
   type BlockEvent,
   createNodeKey,
@@ -10,19 +10,19 @@ import {
   openCa,
   openIdentity,
   systemVerifier,
-} from '@leastwise/identity/node'
-import { noEvictions } from '@leastwise/identity/parts'
-import { openSecrets } from '@leastwise/secrets/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { noEvictions } from 'leastwise/identity/parts'
+import { openSecrets } from 'leastwise/secrets/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { encodeCommonName } from '../../../../packages/identity/src/node/blocks/request-subject.ts'
+import { encodeCommonName } from '../../../../blocks/server/src/protocol/request-subject.ts'
 import { signCsr } from '../../../../packages/identity/src/request/csr.ts'
 import { blocks } from '../../../docs/blocks.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import vectors from '../../../vectors/identity/block-protocol.json' with { type: 'json' }
 import state from '../../../vectors/identity/block-protocol-state.json' with { type: 'json' }
-import { verifyEvictionList } from '../../support/verify-eviction-list.ts'
+import { verifyEvictionList } from '../../membership/support/verify-eviction-list.ts'
 import { closedAtEnd, listen } from '../support.ts'
 import { fields, LINK_PREFIX, LIST_PREFIX, readList } from './specified-formats.ts'
 import { ANONYMOUS, call, openServer, send, V1, watchWarnings } from './support.ts'

@@ -14,9 +14,9 @@ import {
   type ServeHttpsOptions,
   type Store,
   type UrlIdentityOptions,
-} from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { onTestFinished, vi } from 'vitest'
 import { closedAtEnd, listen, newGrant } from '../support.ts'
 

@@ -1,14 +1,14 @@
-import '@leastwise/identity/x509'
+import 'leastwise/identity/x509'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer } from 'node:tls'
-import { clientContextOptions, serverContextOptions } from '@leastwise/identity/node/parts'
-import type { Eviction } from '@leastwise/identity/parts'
 import { X509Certificate, X509Crl } from '@peculiar/x509'
+import { clientContextOptions, serverContextOptions } from 'leastwise/identity/node/parts'
+import type { Eviction } from 'leastwise/identity/parts'
 import { beforeAll, expect, it, onTestFinished } from 'vitest'
-import { createCrl, MAX_CRL_ENTRIES } from '../../../packages/identity/src/crl/crl.ts'
-import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../support/test-authority.ts'
-import { identityOf } from '../support/tls-support.ts'
+import { createCrl, MAX_CRL_ENTRIES } from '../../../../blocks/membership/src/eviction/crl.ts'
+import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../support/test-authority.ts'
+import { identityOf } from '../../mtls/support/tls-support.ts'
 
 const HOUR_MS = 3_600_000
 const now = Math.floor(Date.now() / 1000) * 1000

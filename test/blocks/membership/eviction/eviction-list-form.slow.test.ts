@@ -1,11 +1,9 @@
-import { systemDigest as digest, openSigner, systemVerifier as verifier } from '@leastwise/identity/node'
-import { type EvictionView, holdEvictions, noEvictions } from '@leastwise/identity/parts'
+import { systemDigest as digest, openSigner, systemVerifier as verifier } from 'leastwise/identity/node'
+import { type EvictionView, holdEvictions, noEvictions } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { signatureAlgorithmOf } from '../../../packages/identity/src/certificate/algorithms.ts'
-import { MAX_CERTIFICATE_BYTES } from '../../../packages/identity/src/certificate/certificate.ts'
-import { type CertificateEviction, placeOfSerial } from '../../../packages/identity/src/eviction/eviction.ts'
-import { MAX_EVICTIONS } from '../../../packages/identity/src/eviction/eviction-book.ts'
-import { encodeEviction } from '../../../packages/identity/src/eviction/eviction-codec.ts'
+import { type CertificateEviction, placeOfSerial } from '../../../../blocks/membership/src/eviction/eviction.ts'
+import { MAX_EVICTIONS } from '../../../../blocks/membership/src/eviction/eviction-book.ts'
+import { encodeEviction } from '../../../../blocks/membership/src/eviction/eviction-codec.ts'
 import {
   appendSignature,
   encodeUnsigned,
@@ -14,16 +12,18 @@ import {
   readEntries,
   readSignedList,
   signedBytes,
-} from '../../../packages/identity/src/eviction/list-codec.ts'
+} from '../../../../blocks/membership/src/eviction/list-codec.ts'
 import {
   MAX_PART_BYTES,
   noParts,
   type PartDigests,
   withPart,
-} from '../../../packages/identity/src/eviction/list-parts.ts'
-import { MAX_BACKDATE_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
-import { MAX_CHAIN_CERTIFICATES } from '../../../packages/identity/src/verifying/chain.ts'
-import { type TestCluster, testCluster, testClusterId } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/eviction/list-parts.ts'
+import { signatureAlgorithmOf } from '../../../../packages/identity/src/certificate/algorithms.ts'
+import { MAX_CERTIFICATE_BYTES } from '../../../../packages/identity/src/certificate/certificate.ts'
+import { MAX_BACKDATE_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../../../../packages/identity/src/verifying/chain.ts'
+import { type TestCluster, testCluster, testClusterId } from '../../../support/test-authority.ts'
 import { verifyEvictionList } from '../support/verify-eviction-list.ts'
 
 const NOW = Date.UTC(2026, 10, 22)

@@ -1,5 +1,6 @@
 import { inspect } from 'node:util'
-import { openSigner } from '@leastwise/identity/node'
+import * as fc from 'fast-check'
+import { openSigner } from 'leastwise/identity/node'
 import {
   type Certificate,
   type Eviction,
@@ -8,23 +9,22 @@ import {
   formatCertificateChain,
   noEvictions,
   signEvictionList,
-} from '@leastwise/identity/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { isNodeEvicted, withEvictions } from '../../../packages/identity/src/eviction/eviction-set.ts'
-import { withEvictionList } from '../../../packages/identity/src/eviction/eviction-view.ts'
+import { isNodeEvicted, withEvictions } from '../../../../blocks/membership/src/eviction/eviction-set.ts'
+import { withEvictionList } from '../../../../blocks/membership/src/eviction/eviction-view.ts'
 import {
   MAX_EVICTION_LIST_BYTES,
   MAX_EVICTION_LIST_LIFETIME_MS,
-} from '../../../packages/identity/src/eviction/list-codec.ts'
-import { rememberingVerifier } from '../../support/remembering-verifier.ts'
+} from '../../../../blocks/membership/src/eviction/list-codec.ts'
+import { rememberingVerifier } from '../../../support/remembering-verifier.ts'
 import {
   type TestCluster,
   type TestNode,
   testCluster,
   testClusterId,
   testNodeId,
-} from '../../support/test-authority.ts'
+} from '../../../support/test-authority.ts'
 import { verifyEvictionList } from '../support/verify-eviction-list.ts'
 
 const verifier = rememberingVerifier()

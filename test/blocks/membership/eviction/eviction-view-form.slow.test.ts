@@ -1,8 +1,8 @@
-import { systemDigest } from '@leastwise/identity/node'
-import { type ClusterId, decodeEvictionView, encodeEvictionView, noEvictions } from '@leastwise/identity/parts'
+import { systemDigest } from 'leastwise/identity/node'
+import { type ClusterId, decodeEvictionView, encodeEvictionView, noEvictions } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { MAX_EVICTION_VIEW_BYTES } from '../../../packages/identity/src/eviction/view-codec.ts'
-import { testClusterId } from '../../support/test-authority.ts'
+import { MAX_EVICTION_VIEW_BYTES } from '../../../../blocks/membership/src/eviction/view-codec.ts'
+import { testClusterId } from '../../../support/test-authority.ts'
 
 const clusterId = testClusterId(1)
 const HEADER = encodeEvictionView(noEvictions, clusterId, systemDigest).subarray(0, -32)

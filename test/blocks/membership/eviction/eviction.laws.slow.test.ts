@@ -1,3 +1,4 @@
+import * as fc from 'fast-check'
 import {
   type Eviction,
   type EvictionBook,
@@ -5,13 +6,12 @@ import {
   evictionBook,
   evictionsIn,
   noEvictions,
-} from '@leastwise/identity/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
-import { evictionBookEvents } from '../../../packages/identity/src/eviction/eviction-book.ts'
-import { evictionHitting } from '../../../packages/identity/src/eviction/eviction-set.ts'
-import { withEvictionList } from '../../../packages/identity/src/eviction/eviction-view.ts'
-import { testClusterId, testNodeId } from '../../support/test-authority.ts'
+import { evictionBookEvents } from '../../../../blocks/membership/src/eviction/eviction-book.ts'
+import { evictionHitting } from '../../../../blocks/membership/src/eviction/eviction-set.ts'
+import { withEvictionList } from '../../../../blocks/membership/src/eviction/eviction-view.ts'
+import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 
 const HOUR_MS = 3_600_000
 const facts = {

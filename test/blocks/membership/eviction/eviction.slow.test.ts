@@ -8,13 +8,13 @@ import {
   noEvictions,
   notEvicted,
   viewOf,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import {
   evictionBookEvents,
   findEviction,
   MAX_EVICTIONS,
-} from '../../../packages/identity/src/eviction/eviction-book.ts'
+} from '../../../../blocks/membership/src/eviction/eviction-book.ts'
 import {
   emptyEvictionSet,
   evictionHitting,
@@ -22,8 +22,8 @@ import {
   isSerialEvicted,
   withEvictions,
   withoutEnded,
-} from '../../../packages/identity/src/eviction/eviction-set.ts'
-import { testNodeId } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/eviction/eviction-set.ts'
+import { testNodeId } from '../../../support/test-authority.ts'
 
 const HOUR_MS = 3_600_000
 const NOW = Date.UTC(2026, 10, 21)

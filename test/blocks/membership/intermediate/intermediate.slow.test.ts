@@ -1,4 +1,4 @@
-import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, openSigner, systemVerifier } from 'leastwise/identity/node'
 import {
   allowManagerIssuing,
   type Certificate,
@@ -21,12 +21,11 @@ import {
   type SyncVerifyPeerOptions,
   verifyPeerSync,
   viewOf,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { MAX_INTERMEDIATE_ZONES } from '../../../packages/identity/src/extras/intermediates/intermediate-grant.ts'
-import { managerOfIntermediate } from '../../../packages/identity/src/intermediate/intermediate-manager.ts'
-import { MAX_INTERMEDIATE_LIFETIME_MS } from '../../../packages/identity/src/membership/membership.ts'
-import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
+import { MAX_INTERMEDIATE_ZONES } from '../../../../blocks/membership/src/intermediate/intermediate-grant.ts'
+import { managerOfIntermediate } from '../../../../blocks/membership/src/intermediate/intermediate-manager.ts'
+import { MAX_INTERMEDIATE_LIFETIME_MS } from '../../../../blocks/membership/src/membership/membership.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -42,7 +41,8 @@ import {
   SERVER,
   subjectKeyId,
   twinOf,
-} from '../support/forge.ts'
+} from '../../../packages/identity/support/forge.ts'
+import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
   DAY,
   deps,

@@ -1,12 +1,10 @@
-import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
-import { parseCertificate } from '@leastwise/identity/parts'
+import { createNodeKey, openSigner, systemVerifier } from 'leastwise/identity/node'
+import { parseCertificate } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { SERVER_AUTH } from '../../../packages/identity/src/certificate/extensions.ts'
-import { explicit } from '../../../packages/identity/src/der/tags.ts'
-import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
-import { verifyPathSync } from '../../../packages/identity/src/verifying/verify-path.ts'
-import { testCluster } from '../../support/test-authority.ts'
-import { altNames } from '../support/external-support.ts'
+import { SERVER_AUTH } from '../../../../packages/identity/src/certificate/extensions.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
+import { verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -18,7 +16,9 @@ import {
   forgeName,
   keyUsage,
   SERVER,
-} from '../support/forge.ts'
+} from '../../../packages/identity/support/forge.ts'
+import { testCluster } from '../../../support/test-authority.ts'
+import { altNames } from '../../external/support/external-support.ts'
 
 const { root, rootKey, now } = await testCluster()
 const [signs, serves] = [keyUsage(0x80), extKeyUsage(SERVER)]

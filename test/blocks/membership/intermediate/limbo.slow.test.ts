@@ -11,7 +11,7 @@ interface Refused {
 }
 
 const REFUSED = JSON.parse(
-  readFileSync(new URL('../../vectors/limbo/refused.json', import.meta.url), 'utf8'),
+  readFileSync(new URL('../../../vectors/limbo/refused.json', import.meta.url), 'utf8'),
 ) as readonly Refused[]
 
 const idsOf = (cases: readonly LimboCase[]): readonly string[] => cases.map(({ id }) => id)

@@ -1,12 +1,12 @@
-import { createNodeKey } from '@leastwise/identity/node'
-import { parseCertificate } from '@leastwise/identity/parts'
 import * as fc from 'fast-check'
+import { createNodeKey } from 'leastwise/identity/node'
+import { parseCertificate } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { readNameConstraints } from '../../../packages/identity/src/certificate/name-constraints.ts'
-import { explicit } from '../../../packages/identity/src/der/tags.ts'
-import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
-import { isNamePermitted } from '../../../packages/identity/src/verifying/name-constraints-match.ts'
-import { CA, CN, forge, forgeName } from '../support/forge.ts'
+import { readNameConstraints } from '../../../../packages/identity/src/certificate/name-constraints.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
+import { isNamePermitted } from '../../../../packages/identity/src/verifying/name-constraints-match.ts'
+import { CA, CN, forge, forgeName } from '../../../packages/identity/support/forge.ts'
 
 const NAME = forgeName([CN, 'name'])
 const signer = createNodeKey()

@@ -1,12 +1,17 @@
-import { createNodeKey } from '@leastwise/identity/node'
-import { type AltName, type Certificate, type NameConstraints, parseCertificate } from '@leastwise/identity/parts'
+import { createNodeKey } from 'leastwise/identity/node'
+import { type AltName, type Certificate, type NameConstraints, parseCertificate } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { MAX_NAME_SUBTREES } from '../../../packages/identity/src/certificate/name-constraints.ts'
-import { explicit } from '../../../packages/identity/src/der/tags.ts'
-import { encodeElement, encodeSequence, encodeText, encodeUnsigned } from '../../../packages/identity/src/der/writer.ts'
-import { isNamePermitted, isPermitted } from '../../../packages/identity/src/verifying/name-constraints-match.ts'
-import { altNames } from '../support/external-support.ts'
-import { CA, CN, forge, forgeName, LEAF, O, OU } from '../support/forge.ts'
+import { MAX_NAME_SUBTREES } from '../../../../packages/identity/src/certificate/name-constraints.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import {
+  encodeElement,
+  encodeSequence,
+  encodeText,
+  encodeUnsigned,
+} from '../../../../packages/identity/src/der/writer.ts'
+import { isNamePermitted, isPermitted } from '../../../../packages/identity/src/verifying/name-constraints-match.ts'
+import { CA, CN, forge, forgeName, LEAF, O, OU } from '../../../packages/identity/support/forge.ts'
+import { altNames } from '../../external/support/external-support.ts'
 import { email, ip, uri } from '../support/intermediate-support.ts'
 
 const NOW = Date.UTC(2026, 10, 25)

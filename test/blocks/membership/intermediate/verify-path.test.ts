@@ -1,17 +1,16 @@
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, systemVerifier } from 'leastwise/identity/node'
 import {
   type Certificate,
   parseCertificate,
   type Signer,
   type SyncSignatureVerifier,
   verifyPath,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { CLIENT_AUTH, SERVER_AUTH } from '../../../packages/identity/src/certificate/extensions.ts'
-import { explicit } from '../../../packages/identity/src/der/tags.ts'
-import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
-import { type SyncVerifyPathOptions, verifyPathSync } from '../../../packages/identity/src/verifying/verify-path.ts'
-import { altNames } from '../support/external-support.ts'
+import { CLIENT_AUTH, SERVER_AUTH } from '../../../../packages/identity/src/certificate/extensions.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
+import { type SyncVerifyPathOptions, verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -26,7 +25,8 @@ import {
   keyUsage,
   SERVER,
   subjectKeyId,
-} from '../support/forge.ts'
+} from '../../../packages/identity/support/forge.ts'
+import { altNames } from '../../external/support/external-support.ts'
 import { ip } from '../support/intermediate-support.ts'
 
 const NOW = Date.UTC(2026, 10, 25)

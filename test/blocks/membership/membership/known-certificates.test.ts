@@ -1,4 +1,4 @@
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from 'leastwise/identity/node'
 import {
   evictionsFrom,
   type Membership,
@@ -7,13 +7,13 @@ import {
   membership,
   type PeerIdentity,
   type Role,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { mayRenew, member } from '../../../packages/identity/src/membership/member-authorizer.ts'
-import { membershipEvents } from '../../../packages/identity/src/membership/membership.ts'
-import { nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
-import { MAX_LIVE_CERTIFICATES } from '../../../packages/identity/src/membership/node-record.ts'
-import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
+import { mayRenew, member } from '../../../../blocks/membership/src/membership/member-authorizer.ts'
+import { membershipEvents } from '../../../../blocks/membership/src/membership/membership.ts'
+import { nodeOf } from '../../../../blocks/membership/src/membership/membership-state.ts'
+import { MAX_LIVE_CERTIFICATES } from '../../../../blocks/membership/src/membership/node-record.ts'
+import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 10, 21)
 const DAY_MS = 86_400_000

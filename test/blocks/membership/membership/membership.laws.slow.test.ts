@@ -1,19 +1,19 @@
-import { type Membership, type MembershipCommand, type MembershipEvent, membership } from '@leastwise/identity/parts'
 import * as fc from 'fast-check'
+import { type Membership, type MembershipCommand, type MembershipEvent, membership } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import {
   EVICTION_MARGIN_MS,
   MAX_INTERMEDIATE_LIFETIME_MS,
   membershipEvents,
-} from '../../../packages/identity/src/membership/membership.ts'
+} from '../../../../blocks/membership/src/membership/membership.ts'
 import {
   evictionOf,
   listEvictions,
   listNodes,
   nodeOf,
   unsignedNodes,
-} from '../../../packages/identity/src/membership/membership-state.ts'
-import { testNodeId } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/membership/membership-state.ts'
+import { testNodeId } from '../../../support/test-authority.ts'
 
 /** A simple model of the membership rules, with flat maps. */
 interface Oracle {

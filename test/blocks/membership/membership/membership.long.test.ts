@@ -1,19 +1,19 @@
-import { type Membership, type MembershipCommand, membership } from '@leastwise/identity/parts'
+import { type Membership, type MembershipCommand, membership } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import {
   EVICTION_MARGIN_MS,
   MAX_NODES,
   MAX_REASON_LENGTH,
   membershipEvents,
-} from '../../../packages/identity/src/membership/membership.ts'
+} from '../../../../blocks/membership/src/membership/membership.ts'
 import {
   evictionOf,
   isEvicted,
   listEvictions,
   listNodes,
   nodeOf,
-} from '../../../packages/identity/src/membership/membership-state.ts'
-import { testNodeId } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/membership/membership-state.ts'
+import { testNodeId } from '../../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 10, 21)
 const a = testNodeId(1)

@@ -1,8 +1,8 @@
-import { systemDigest } from '@leastwise/identity/node'
-import { type MembershipCommand, membership, type PeerIdentity } from '@leastwise/identity/parts'
+import { systemDigest } from 'leastwise/identity/node'
+import { type MembershipCommand, membership, type PeerIdentity } from 'leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { member } from '../../../packages/identity/src/membership/member-authorizer.ts'
-import { type TestNode, testCluster } from '../../support/test-authority.ts'
+import { member } from '../../../../blocks/membership/src/membership/member-authorizer.ts'
+import { type TestNode, testCluster } from '../../../support/test-authority.ts'
 
 const { clusterId, issue, now } = await testCluster()
 const first = await issue()

@@ -8,7 +8,7 @@ import {
   valuesOf,
   withEntry,
   withoutEntry,
-} from '../../../packages/identity/src/collections/sharded-map.ts'
+} from '../../../../blocks/membership/src/collections/sharded-map.ts'
 
 const step = fc.record({ key: fc.string({ maxLength: 2 }), value: fc.option(fc.nat(99), { nil: null }) })
 

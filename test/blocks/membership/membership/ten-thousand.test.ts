@@ -6,14 +6,14 @@ import {
   type NodeRecord,
   nextToShorten,
   type RotationMembers,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { withEntry } from '../../../packages/identity/src/collections/sharded-map.ts'
-import { createRotationRoster } from '../../../packages/identity/src/extras/phased-rotation/roster.ts'
-import { countBehind } from '../../../packages/identity/src/extras/phased-rotation/stragglers.ts'
-import { changedNodes, nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
-import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
-import { testCluster, testNodeId } from '../../support/test-authority.ts'
+import { withEntry } from '../../../../blocks/membership/src/collections/sharded-map.ts'
+import { changedNodes, nodeOf } from '../../../../blocks/membership/src/membership/membership-state.ts'
+import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
+import { countBehind } from '../../../../blocks/membership/src/rotation/stragglers.ts'
+import { createRotationRoster } from '../../../../manager/packages/swarm/src/phased-rotation/roster.ts'
+import { testCluster, testNodeId } from '../../../support/test-authority.ts'
 import {
   apply,
   calm,

@@ -11,7 +11,7 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   createCsr,
@@ -28,8 +28,14 @@ import {
   type Signer,
   verifyOperator,
   verifyPeerSync,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
+import {
+  DEFAULT_OPERATOR_LIFETIME_MS,
+  issueOperatorCertificate,
+  MAX_OPERATOR_LIFETIME_MS,
+} from '../../../../blocks/membership/src/operator/issue-operator.ts'
+import { OPERATOR_UNIT } from '../../../../blocks/membership/src/operator/operator-identity.ts'
 import {
   activeOperator,
   evictionFromOperator,
@@ -38,22 +44,8 @@ import {
   MAX_OPERATORS,
   operatorEvents,
   operatorWithId,
-} from '../../../packages/identity/src/extras/operators/operators.ts'
-import { operatorServerOptions } from '../../../packages/identity/src/node/extras/operators/operator-of.ts'
-import {
-  DEFAULT_OPERATOR_LIFETIME_MS,
-  issueOperatorCertificate,
-  MAX_OPERATOR_LIFETIME_MS,
-} from '../../../packages/identity/src/operator/issue-operator.ts'
-import { OPERATOR_UNIT } from '../../../packages/identity/src/operator/operator-identity.ts'
-import {
-  type TestCluster,
-  type TestNode,
-  testCluster,
-  testClusterId,
-  testNodeId,
-} from '../../support/test-authority.ts'
-import { altNames } from '../support/external-support.ts'
+} from '../../../../blocks/membership/src/operator/operators.ts'
+import { operatorServerOptions } from '../../../../blocks/mtls/src/tls/operator-of.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -63,9 +55,17 @@ import {
   forge,
   keyUsage,
   SERVER,
-} from '../support/forge.ts'
+} from '../../../packages/identity/support/forge.ts'
+import {
+  type TestCluster,
+  type TestNode,
+  testCluster,
+  testClusterId,
+  testNodeId,
+} from '../../../support/test-authority.ts'
+import { altNames } from '../../external/support/external-support.ts'
+import { dial, echo, identityOf, listen } from '../../mtls/support/tls-support.ts'
 import { ip, subjectOf, uri } from '../support/intermediate-support.ts'
-import { dial, echo, identityOf, listen } from '../support/tls-support.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS

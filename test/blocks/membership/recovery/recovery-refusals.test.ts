@@ -1,10 +1,10 @@
-import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import type { NodeRecord } from '@leastwise/identity/parts'
+import { createNodeKey, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
+import type { NodeRecord } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { createRecoveryChallenges } from '../../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
-import { addKeyLink, isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
-import { lastCertificateOf } from '../../../packages/identity/src/recovery/returning-node.ts'
-import { testCluster } from '../../support/test-authority.ts'
+import { addKeyLink, isLinked } from '../../../../blocks/membership/src/recovery/key-links.ts'
+import { createRecoveryChallenges } from '../../../../blocks/membership/src/recovery/recovery-challenge.ts'
+import { lastCertificateOf } from '../../../../blocks/membership/src/recovery/returning-node.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 import { heldOf, recoveryScene } from '../support/recovery-support.ts'
 
 const cluster = await testCluster()

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   createCsr,
   evictionBook,
@@ -12,14 +12,10 @@ import {
   type RecoveryCommand,
   type RecoveryPlan,
   recoveries,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import {
-  createRecoveryChallenges,
-  RECOVERY_CHALLENGE_TTL_MS,
-} from '../../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
-import { EVICTION_MARGIN_MS } from '../../../packages/identity/src/membership/membership.ts'
-import { nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
+import { EVICTION_MARGIN_MS } from '../../../../blocks/membership/src/membership/membership.ts'
+import { nodeOf } from '../../../../blocks/membership/src/membership/membership-state.ts'
 import {
   DEFAULT_RECOVERY_GRACE_MS,
   listRecoveryClaims,
@@ -27,8 +23,12 @@ import {
   RECOVERY_APPROVAL_MS,
   recoveryClaimOf,
   recoveryEvents,
-} from '../../../packages/identity/src/recovery/recoveries.ts'
-import { testNodeId } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/recovery/recoveries.ts'
+import {
+  createRecoveryChallenges,
+  RECOVERY_CHALLENGE_TTL_MS,
+} from '../../../../blocks/membership/src/recovery/recovery-challenge.ts'
+import { testNodeId } from '../../../support/test-authority.ts'
 import { hashOf, type RecoveryScene, recoveryScene } from '../support/recovery-support.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,14 +1,15 @@
 import { chmodSync, copyFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { addKeyLink, hasKeyLink, parseCertificateChain } from '@leastwise/identity/internal'
-import { createNodeKey, openKeyFile, systemVerifier } from '@leastwise/identity/node/parts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { addKeyLink, hasKeyLink } from '@leastwise/membership/recovery/key-links.ts'
+import { createNodeKey, openKeyFile, systemVerifier } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { parseNodeSubject } from '../../../packages/identity/src/certificate/node-identity.ts'
-import { clearWrapper } from '../../../packages/identity/src/node/keys/key-file.ts'
-import { isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { isLinked } from '../../../../blocks/membership/src/recovery/key-links.ts'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
+import { parseNodeSubject } from '../../../../packages/identity/src/certificate/node-identity.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
-const SAMPLE = join(import.meta.dirname, '../../vectors/identity/key-with-links')
+const SAMPLE = join(import.meta.dirname, '../../../vectors/identity/key-with-links')
 
 async function loadSample() {
   const copy = join(tempDir(), 'node.key')

@@ -1,10 +1,10 @@
-import { type KeyFileContent, openKeyFile, openSigner, systemVerifier } from '@leastwise/identity/node/parts'
-import { parseCertificateChain, renewals, type Validity, verifyPeer } from '@leastwise/identity/parts'
+import { type KeyFileContent, openKeyFile, openSigner, systemVerifier } from 'leastwise/identity/node/parts'
+import { parseCertificateChain, renewals, type Validity, verifyPeer } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { clearWrapper } from '../../../packages/identity/src/node/keys/key-file.ts'
-import { manualClock } from '../../support/manual-clock.ts'
-import { type TestCluster, type TestNode, testCluster } from '../../support/test-authority.ts'
-import { AFTERMATHS, codeOf, type MemoryDisk, memoryDisk } from '../support/memory-disk.ts'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { type TestCluster, type TestNode, testCluster } from '../../../support/test-authority.ts'
+import { AFTERMATHS, codeOf, type MemoryDisk, memoryDisk } from '../../mtls/support/memory-disk.ts'
 
 const PATH = '/disk/node.key'
 const HOUR_MS = 3_600_000

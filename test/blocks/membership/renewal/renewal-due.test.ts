@@ -1,11 +1,11 @@
-import { createSchedule, type DueOptions, dueRenewals, type Schedule } from '@leastwise/identity/parts'
+import { createSchedule, type DueOptions, dueRenewals, type Schedule } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import {
   DEFAULT_BATCH_SIZE,
   DEFAULT_BATCH_SPACING_MS,
   MAX_SCHEDULE_SLEEP_MS,
-} from '../../../packages/identity/src/extras/renewal-batches/due.ts'
-import { type ManualClock, manualClock } from '../../support/manual-clock.ts'
+} from '../../../../blocks/membership/src/renewal/due.ts'
+import { type ManualClock, manualClock } from '../../../support/manual-clock.ts'
 
 const DAY_MS = 86_400_000
 

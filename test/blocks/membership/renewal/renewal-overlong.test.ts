@@ -1,14 +1,14 @@
-import { type Membership, type MembershipCommand, membership, nextToShorten } from '@leastwise/identity/parts'
 import * as fc from 'fast-check'
+import { type Membership, type MembershipCommand, membership, nextToShorten } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
+import { listNodes } from '../../../../blocks/membership/src/membership/membership-state.ts'
 import {
   DEFAULT_SHORTENING_WINDOW,
   isOverlong,
   overlongNodes,
-} from '../../../packages/identity/src/extras/renewal-batches/overlong.ts'
-import { listNodes } from '../../../packages/identity/src/membership/membership-state.ts'
-import { SKEW_TOLERANCE_MS } from '../../../packages/identity/src/renewal/skew.ts'
-import { testNodeId } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/renewal/overlong.ts'
+import { SKEW_TOLERANCE_MS } from '../../../../blocks/membership/src/renewal/skew.ts'
+import { testNodeId } from '../../../support/test-authority.ts'
 
 const DAY_MS = 86_400_000
 const NOW = Date.UTC(2026, 10, 21, 12)

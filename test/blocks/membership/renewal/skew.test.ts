@@ -1,5 +1,5 @@
-import { type ClockSkew, type RenewalState, renewals } from '@leastwise/identity/parts'
 import * as fc from 'fast-check'
+import { type ClockSkew, type RenewalState, renewals } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import {
   certainSkewMs,
@@ -7,9 +7,9 @@ import {
   issuerClock,
   measureSkew,
   SKEW_TOLERANCE_MS,
-} from '../../../packages/identity/src/renewal/skew.ts'
-import { manualClock } from '../../support/manual-clock.ts'
-import { testCluster } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/renewal/skew.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 
 const HOUR_MS = 3_600_000
 const holds = ({ leastMs, mostMs }: ClockSkew, trueMs: number): boolean => leastMs <= trueMs && trueMs <= mostMs

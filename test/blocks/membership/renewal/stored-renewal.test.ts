@@ -1,6 +1,6 @@
-import { membership, parseNodeId } from '@leastwise/identity/parts'
+import { membership, parseNodeId } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
-import { nodeOf } from '../../packages/identity/src/membership/membership-state.ts'
+import { nodeOf } from '../../../../blocks/membership/src/membership/membership-state.ts'
 
 it('membership replays a renewal whose absent field a database returns as null', () => {
   const { initial, decide, evolve } = membership

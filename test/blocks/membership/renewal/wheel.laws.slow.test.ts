@@ -1,7 +1,7 @@
-import { createSchedule, type Schedule } from '@leastwise/identity/parts'
 import * as fc from 'fast-check'
+import { createSchedule, type Schedule } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { MAX_SCHEDULED } from '../../../packages/identity/src/extras/renewal-batches/schedule.ts'
+import { MAX_SCHEDULED } from '../../../../blocks/membership/src/renewal/schedule.ts'
 
 /** A simple model of a schedule: a list that is sorted at each read. */
 function sortedList() {

@@ -5,11 +5,11 @@ import {
   allowShortLifetime,
   clusterAuthority,
   DEFAULT_LIFETIME_MS,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { MIN_LIFETIME_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
-import { authorityEvents } from '../../../packages/identity/src/rotation/authority-state.ts'
-import { type TestCluster, testCluster } from '../../support/test-authority.ts'
+import { authorityEvents } from '../../../../blocks/membership/src/rotation/authority-state.ts'
+import { MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
+import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
 
 let cluster: TestCluster
 let leaf: string

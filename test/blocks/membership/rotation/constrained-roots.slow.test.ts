@@ -1,8 +1,8 @@
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { requires } from '../../support/probes.ts'
-import { closedAtEnd, memoryCa, newCsr, newGrant } from '../blocks/support.ts'
-import { rootWith, unfitFor } from '../support/constrained-roots.ts'
+import { rootWith, unfitFor } from '../../../packages/identity/support/constrained-roots.ts'
+import { requires } from '../../../support/probes.ts'
+import { closedAtEnd, memoryCa, newCsr, newGrant } from '../../machine/support.ts'
 
 describe('a rotation to a root with name constraints', requires('openssl'), () => {
   it('is refused by a CA if it excludes a whole role, and the CA goes on signing', async () => {

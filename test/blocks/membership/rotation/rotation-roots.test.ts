@@ -1,9 +1,8 @@
-import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { type Certificate, DEFAULT_LIFETIME_MS, parseCertificate } from '@leastwise/identity/parts'
+import { openSigner, systemRandom, systemVerifier } from 'leastwise/identity/node'
+import { type Certificate, DEFAULT_LIFETIME_MS, parseCertificate } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
-import { importAuthority } from '../../../packages/identity/src/rotation/import-authority.ts'
-import { type TestCluster, testCluster } from '../../support/test-authority.ts'
+import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
+import { importAuthority } from '../../../../blocks/membership/src/rotation/import-authority.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -14,7 +13,8 @@ import {
   OPENSSL,
   subjectKeyId,
   twinOf,
-} from '../support/forge.ts'
+} from '../../../packages/identity/support/forge.ts'
+import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
 import { crossed, DAY_MS, HOUR_MS, rootOfCluster, type TestRoot, testRoot } from '../support/rotation-support.ts'
 
 const NOW = Date.UTC(2026, 11, 1)

@@ -1,4 +1,4 @@
-import { openSigner, systemVerifier } from '@leastwise/identity/node'
+import { openSigner, systemVerifier } from 'leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityState,
@@ -6,11 +6,11 @@ import {
   clusterAuthority,
   DEFAULT_LIFETIME_MS,
   parseCertificate,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
-import { planRotation } from '../../../packages/identity/src/extras/phased-rotation/plan.ts'
-import { importAuthority } from '../../../packages/identity/src/rotation/import-authority.ts'
+import { importAuthority } from '../../../../blocks/membership/src/rotation/import-authority.ts'
+import { planRotation } from '../../../../blocks/membership/src/rotation/plan.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -26,7 +26,7 @@ import {
   SERVER,
   subjectKeyId,
   twinOf,
-} from '../support/forge.ts'
+} from '../../../packages/identity/support/forge.ts'
 import {
   apply,
   calm,

@@ -1,4 +1,5 @@
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import * as fc from 'fast-check'
+import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityEvent,
@@ -11,20 +12,19 @@ import {
   openAuthority,
   parseTrustBundle,
   verifyPeerSync,
-} from '@leastwise/identity/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/parts'
 import { beforeAll, expect, it } from 'vitest'
-import { observePresented } from '../../../packages/identity/src/extras/phased-rotation/observe.ts'
-import { evictionsDue } from '../../../packages/identity/src/extras/phased-rotation/stragglers.ts'
 import {
   issuingPartsOf,
   joinBundlesOf,
   rotationRootsOf,
   trustBundleOf,
-} from '../../../packages/identity/src/rotation/bundles.ts'
-import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
-import { rememberingVerifier } from '../../support/remembering-verifier.ts'
-import { testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/rotation/bundles.ts'
+import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
+import { evictionsDue } from '../../../../blocks/membership/src/rotation/stragglers.ts'
+import { observePresented } from '../../../../manager/packages/swarm/src/phased-rotation/observe.ts'
+import { rememberingVerifier } from '../../../support/remembering-verifier.ts'
+import { testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
   calm,
   crossed,

@@ -1,4 +1,4 @@
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityEvent,
@@ -11,12 +11,9 @@ import {
   issueCertificate,
   openAuthority,
   type RotationPolicy,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { observePresented } from '../../../packages/identity/src/extras/phased-rotation/observe.ts'
-import { planRotation } from '../../../packages/identity/src/extras/phased-rotation/plan.ts'
-import { evictionsDue, stragglersOf } from '../../../packages/identity/src/extras/phased-rotation/stragglers.ts'
-import { authorityEvents } from '../../../packages/identity/src/rotation/authority-state.ts'
+import { authorityEvents } from '../../../../blocks/membership/src/rotation/authority-state.ts'
 import {
   issuingPartsOf,
   JOIN_BUNDLE_TURN_MS,
@@ -24,10 +21,13 @@ import {
   joinBundlesOf,
   rotationRootsOf,
   trustBundleOf,
-} from '../../../packages/identity/src/rotation/bundles.ts'
-import { DEFAULT_ROTATION_POLICY } from '../../../packages/identity/src/rotation/policy.ts'
-import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
-import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
+} from '../../../../blocks/membership/src/rotation/bundles.ts'
+import { planRotation } from '../../../../blocks/membership/src/rotation/plan.ts'
+import { DEFAULT_ROTATION_POLICY } from '../../../../blocks/membership/src/rotation/policy.ts'
+import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
+import { evictionsDue, stragglersOf } from '../../../../blocks/membership/src/rotation/stragglers.ts'
+import { observePresented } from '../../../../manager/packages/swarm/src/phased-rotation/observe.ts'
+import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
   apply,
   calm,

@@ -1,13 +1,19 @@
-import { systemVerifier as verifier } from '@leastwise/identity/node'
-import { clusterAuthority } from '@leastwise/identity/parts'
+import { systemVerifier as verifier } from 'leastwise/identity/node'
+import { clusterAuthority } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { createCrl } from '../../../packages/identity/src/crl/crl.ts'
-import { crossSignRoot } from '../../../packages/identity/src/rotation/cross-sign.ts'
-import { importAuthority } from '../../../packages/identity/src/rotation/import-authority.ts'
-import { testClusterId } from '../../support/test-authority.ts'
-import { DAY_MS, keyId, NOW } from '../support/external-support.ts'
-import { basicConstraints, extKeyUsage, keyUsage, SERVER, subjectKeyId } from '../support/forge.ts'
-import { BINDS_NAMES, type Flaw, forgedCa, keyOf, NO_KEY_ID, nameOf } from '../support/forged-ca.ts'
+import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
+import { createCrl } from '../../../../blocks/membership/src/eviction/crl.ts'
+import { importAuthority } from '../../../../blocks/membership/src/rotation/import-authority.ts'
+import {
+  basicConstraints,
+  extKeyUsage,
+  keyUsage,
+  SERVER,
+  subjectKeyId,
+} from '../../../packages/identity/support/forge.ts'
+import { testClusterId } from '../../../support/test-authority.ts'
+import { DAY_MS, keyId, NOW } from '../../external/support/external-support.ts'
+import { BINDS_NAMES, type Flaw, forgedCa, keyOf, NO_KEY_ID, nameOf } from '../../external/support/forged-ca.ts'
 import { apply, founded } from '../support/rotation-support.ts'
 
 const pemOf = async (...given: Parameters<typeof forgedCa>): Promise<string> =>

@@ -1,4 +1,4 @@
-import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, openSigner, systemVerifier } from 'leastwise/identity/node'
 import {
   clusterAuthority,
   createCsr,
@@ -6,12 +6,12 @@ import {
   issueIntermediate,
   parseCertificate,
   type RotationEvent,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { comesFromRoots, isRootVouchedFor } from '../../../packages/identity/src/extras/phased-rotation/vouched-root.ts'
-import { rootIdOf } from '../../../packages/identity/src/rotation/root-id.ts'
-import { testCluster } from '../../support/test-authority.ts'
-import { CA, forge, subjectKeyId, twinOf } from '../support/forge.ts'
+import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
+import { comesFromRoots, isRootVouchedFor } from '../../../../blocks/membership/src/rotation/vouched-root.ts'
+import { CA, forge, subjectKeyId, twinOf } from '../../../packages/identity/support/forge.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 import { deps } from '../support/intermediate-support.ts'
 import {
   apply,

@@ -1,6 +1,6 @@
-import { openSigner } from '@leastwise/identity/node'
-import { type Eviction, type EvictionBook, evictionBook, type ListSigner, type NodeId } from '@leastwise/identity/parts'
-import type { TestNode } from '../../support/test-authority.ts'
+import { openSigner } from 'leastwise/identity/node'
+import { type Eviction, type EvictionBook, evictionBook, type ListSigner, type NodeId } from 'leastwise/identity/parts'
+import type { TestNode } from '../../../support/test-authority.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -1,9 +1,7 @@
-import { createNodeKey, type LocalSigner, openSigner } from '@leastwise/identity/node'
-import { type Certificate, parseCertificate, parseTrustDomain, parseZone } from '@leastwise/identity/parts'
-import { explicit } from '../../../packages/identity/src/der/tags.ts'
-import { encodeElement, encodeSequence } from '../../../packages/identity/src/der/writer.ts'
-import type { TestCluster } from '../../support/test-authority.ts'
-import { testNodeId } from '../../support/test-authority.ts'
+import { createNodeKey, type LocalSigner, openSigner } from 'leastwise/identity/node'
+import { type Certificate, parseCertificate, parseTrustDomain, parseZone } from 'leastwise/identity/parts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import { encodeElement, encodeSequence } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -16,7 +14,9 @@ import {
   OU,
   subjectKeyId,
   twinOf,
-} from './forge.ts'
+} from '../../../packages/identity/support/forge.ts'
+import type { TestCluster } from '../../../support/test-authority.ts'
+import { testNodeId } from '../../../support/test-authority.ts'
 import {
   type IssuingManager,
   ip,

@@ -1,4 +1,4 @@
-import { createNodeKey, type LocalSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, type LocalSigner, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   type Authority,
   allowManagerIssuing,
@@ -12,10 +12,8 @@ import {
   issueIntermediate,
   openAuthority,
   parseCertificate,
-} from '@leastwise/identity/parts'
-import { encodeElement, encodeText } from '../../../packages/identity/src/der/writer.ts'
-import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../support/test-authority.ts'
-import { altNames } from './external-support.ts'
+} from 'leastwise/identity/parts'
+import { encodeElement, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   CN,
@@ -27,7 +25,9 @@ import {
   O,
   OU,
   subjectKeyId,
-} from './forge.ts'
+} from '../../../packages/identity/support/forge.ts'
+import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../support/test-authority.ts'
+import { altNames } from '../../external/support/external-support.ts'
 
 export const HOUR = 3_600_000
 export const DAY = 24 * HOUR

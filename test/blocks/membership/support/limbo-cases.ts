@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
-import { systemVerifier } from '@leastwise/identity/node'
-import { type AltName, type Certificate, IdentityError, parseCertificate } from '@leastwise/identity/parts'
-import { CLIENT_AUTH, SERVER_AUTH } from '../../../packages/identity/src/certificate/extensions.ts'
-import { verifyPathSync } from '../../../packages/identity/src/verifying/verify-path.ts'
+import { systemVerifier } from 'leastwise/identity/node'
+import { type AltName, type Certificate, IdentityError, parseCertificate } from 'leastwise/identity/parts'
+import { CLIENT_AUTH, SERVER_AUTH } from '../../../../packages/identity/src/certificate/extensions.ts'
+import { verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
 
 /** One native case of x509-limbo, as the test vectors store it. Certificates are indexes into a shared list. */
 export interface LimboCase {
@@ -29,7 +29,7 @@ interface Generation {
 }
 
 const GENERATION = JSON.parse(
-  gunzipSync(readFileSync(new URL('../../vectors/limbo/limbo.json.gz', import.meta.url))).toString('utf8'),
+  gunzipSync(readFileSync(new URL('../../../vectors/limbo/limbo.json.gz', import.meta.url))).toString('utf8'),
 ) as Generation
 
 export const LIMBO: readonly LimboCase[] = GENERATION.cases

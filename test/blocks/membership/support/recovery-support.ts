@@ -5,7 +5,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import {
   type Csr,
   createCsr,
@@ -18,11 +18,11 @@ import {
   type RecoveryChallenges,
   type RecoveryRequest,
   type Role,
-} from '@leastwise/identity/parts'
-import { createRecoveryChallenges } from '../../../packages/identity/src/extras/recovery-requests/recovery-challenge.ts'
-import { signRecovery } from '../../../packages/identity/src/extras/recovery-requests/recovery-statement.ts'
-import { hashPublicKey } from '../../../packages/tokens/src/token-hash.ts'
-import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../support/test-authority.ts'
+} from 'leastwise/identity/parts'
+import { createRecoveryChallenges } from '../../../../blocks/membership/src/recovery/recovery-challenge.ts'
+import { signRecovery } from '../../../../blocks/membership/src/recovery/recovery-statement.ts'
+import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
+import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../support/test-authority.ts'
 
 export const hashOf = (publicKey: Uint8Array): string => hashPublicKey(publicKey, systemDigest)
 

@@ -1,21 +1,22 @@
-import { authorityEvents, crossSignRoot } from '@leastwise/identity/internal'
-import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { authorityEvents } from '@leastwise/membership/rotation/authority-state.ts'
+import { openSigner, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityEvent,
   type AuthorityState,
   type Certificate,
   clusterAuthority,
+  crossSignRoot,
   DEFAULT_LIFETIME_MS,
   type FoundedAuthority,
   parseCertificate,
   type RotationMember,
   type RotationPolicy,
-} from '@leastwise/identity/parts'
-import { createRoot } from '@leastwise/identity/x509'
-import { DEFAULT_ROTATION_POLICY } from '../../../packages/identity/src/rotation/policy.ts'
-import { type TestCluster, testClusterId } from '../../support/test-authority.ts'
-import { CA, forge, subjectKeyId, twinOf } from './forge.ts'
+} from 'leastwise/identity/parts'
+import { createRoot } from 'leastwise/identity/x509'
+import { DEFAULT_ROTATION_POLICY } from '../../../../blocks/membership/src/rotation/policy.ts'
+import { CA, forge, subjectKeyId, twinOf } from '../../../packages/identity/support/forge.ts'
+import { type TestCluster, testClusterId } from '../../../support/test-authority.ts'
 
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS

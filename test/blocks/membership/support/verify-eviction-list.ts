@@ -1,8 +1,8 @@
 import { ANYTHING, copyArgument, having, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
-import { malformed } from '../../../packages/identity/src/eviction/eviction-codec.ts'
-import { type EvictionList, readEntries } from '../../../packages/identity/src/eviction/list-codec.ts'
-import { proveList, type VerifyEvictionListOptions } from '../../../packages/identity/src/eviction/signed-list.ts'
-import { CLUSTER_ID, ROOTS } from '../../../packages/identity/src/helpers/rules.ts'
+import { malformed } from '../../../../blocks/membership/src/eviction/eviction-codec.ts'
+import { type EvictionList, readEntries } from '../../../../blocks/membership/src/eviction/list-codec.ts'
+import { proveList, type VerifyEvictionListOptions } from '../../../../blocks/membership/src/eviction/signed-list.ts'
+import { CLUSTER_ID, ROOTS } from '../../../../packages/identity/src/helpers/rules.ts'
 
 const LIST_OPTIONS: Rules<VerifyEvictionListOptions> = {
   roots: ROOTS,

@@ -4,13 +4,14 @@ import http, { type IncomingMessage } from 'node:http'
 import https, { type RequestOptions } from 'node:https'
 import { syncBuiltinESMExports } from 'node:module'
 import { text } from 'node:stream/consumers'
-import { refuseOtherAgents, sendHttpRequest, verifyOnAnyRoute } from '@leastwise/base/node'
+import { refuseOtherAgents, verifyOnAnyRoute } from '@leastwise/mtls/http/replaced-agents.ts'
+import { sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
-import { openServer } from '../../../identity/blocks/protocol/support.ts'
-import { ask } from '../../../identity/blocks/support.ts'
+import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-options.ts'
 import { listenForTest } from '../../../support/forward-proxy.ts'
 import { testCluster } from '../../../support/test-authority.ts'
+import { openServer } from '../../machine/protocol/support.ts'
+import { ask } from '../../machine/support.ts'
 
 const node = await (await testCluster()).issue({ role: 'manager' })
 

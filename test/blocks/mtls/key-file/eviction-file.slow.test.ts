@@ -1,6 +1,7 @@
 import { chmodSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openEvictionFile, systemDigest, systemRandom } from '@leastwise/identity/node/parts'
+import * as fc from 'fast-check'
+import { openEvictionFile, systemDigest, systemRandom } from 'leastwise/identity/node/parts'
 import {
   decodeEvictionView,
   type Eviction,
@@ -9,16 +10,15 @@ import {
   evictionBook,
   noEvictions,
   viewOf,
-} from '@leastwise/identity/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { isNodeEvicted, withEvictions } from '../../../../packages/identity/src/eviction/eviction-set.ts'
-import { MAX_EVICTION_VIEW_BYTES } from '../../../../packages/identity/src/eviction/view-codec.ts'
+import { isNodeEvicted, withEvictions } from '../../../../blocks/membership/src/eviction/eviction-set.ts'
+import { MAX_EVICTION_VIEW_BYTES } from '../../../../blocks/membership/src/eviction/view-codec.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
-import { ofNode } from '../../support/eviction-support.ts'
-import { AFTERMATHS, memoryDisk } from '../../support/memory-disk.ts'
+import { ofNode } from '../../membership/support/eviction-support.ts'
+import { AFTERMATHS, memoryDisk } from '../support/memory-disk.ts'
 
 const NOW = Date.UTC(2026, 10, 22)
 const HOUR_MS = 3_600_000

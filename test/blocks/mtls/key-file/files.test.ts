@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { systemFiles } from '../../../../packages/identity/src/node/disk/files.ts'
+import { systemFiles } from '../../../../blocks/mtls/src/key-file/files.ts'
 import { filesContract } from '../../../ports/files.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { memoryDisk } from '../../support/memory-disk.ts'
+import { memoryDisk } from '../support/memory-disk.ts'
 
 filesContract('system', () => ({ files: systemFiles, directory: tempDir() }))
 filesContract('memory disk of the crash tests', () => ({ files: memoryDisk().files(), directory: '/disk' }))

@@ -1,8 +1,8 @@
-import { type KeyFileContent, openKeyFile } from '@leastwise/identity/node/parts'
+import { type KeyFileContent, openKeyFile } from 'leastwise/identity/node/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { AFTERMATHS, codeOf, type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts'
+import { AFTERMATHS, codeOf, type MemoryDisk, memoryDisk } from '../support/memory-disk.ts'
 
 const PATH = '/disk/node.key'
 let older: KeyFileContent

@@ -10,15 +10,15 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { type KeyFile, type KeyFileContent, openKeyFile } from '@leastwise/identity/node/parts'
+import { type KeyFile, type KeyFileContent, openKeyFile } from 'leastwise/identity/node/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
-import { MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from '../../../../packages/identity/src/node/keys/key-file-content.ts'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
+import { MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from '../../../../blocks/mtls/src/key-file/key-file-content.ts'
 import type { KeyWrapper } from '../../../../packages/identity/src/ports.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { type TestCluster, type TestNode, testCluster } from '../../../support/test-authority.ts'
-import { codeOf, DISK_USER, memoryDisk } from '../../support/memory-disk.ts'
+import { codeOf, DISK_USER, memoryDisk } from '../support/memory-disk.ts'
 
 let cluster: TestCluster
 let node: TestNode

@@ -1,10 +1,10 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { openKeyFile } from '@leastwise/identity/node/parts'
+import { openKeyFile } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { MAX_COMPANIONS } from '../../../../packages/identity/src/node/keys/key-file-content.ts'
+import { MAX_COMPANIONS } from '../../../../blocks/mtls/src/key-file/key-file-content.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { memoryDisk } from '../../support/memory-disk.ts'
+import { memoryDisk } from '../support/memory-disk.ts'
 
 const MEMBERS = {
   format: 'leastwise-key-file',

@@ -6,11 +6,11 @@ import {
   type KeyFileContent,
   openEvictionFile,
   openKeyFile,
-} from '@leastwise/identity/node/parts'
-import { type EvictionView, noEvictions } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node/parts'
+import { type EvictionView, noEvictions } from 'leastwise/identity/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { type Files, systemFiles } from '../../../../packages/identity/src/node/disk/files.ts'
-import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
+import { type Files, systemFiles } from '../../../../blocks/mtls/src/key-file/files.ts'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testClusterId } from '../../../support/test-authority.ts'
 import { collectWarnings } from '../../../support/warnings.ts'

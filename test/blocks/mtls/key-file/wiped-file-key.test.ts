@@ -1,8 +1,8 @@
 import { join } from 'node:path'
-import { openKeyFile } from '@leastwise/identity/node/parts'
+import { openKeyFile } from 'leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
 import { ownWrapper } from '../../../../packages/base/src/copies/unwrapped-keys.ts'
-import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { createNodeKey, exportPrivateKey, openKeyFile, openSigner } from '@leastwise/identity/node/parts'
+import { createNodeKey, exportPrivateKey, openKeyFile, openSigner } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { clearWrapper } from '../../../../packages/identity/src/node/keys/key-file.ts'
+import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { watchBuffers } from '../../../support/watched-buffers.ts'
 

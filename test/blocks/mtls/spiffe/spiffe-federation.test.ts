@@ -1,4 +1,5 @@
-import { systemVerifier } from '@leastwise/identity/node'
+import * as fc from 'fast-check'
+import { systemVerifier } from 'leastwise/identity/node'
 import {
   type Federation,
   type FederationCommand,
@@ -6,13 +7,12 @@ import {
   federationOf,
   parseTrustDomain,
   type TrustDomain,
-} from '@leastwise/identity/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { formatSpiffeBundle } from '../../../packages/identity/src/extras/spiffe/bundle.ts'
-import { MAX_FEDERATED_DOMAINS } from '../../../packages/identity/src/extras/spiffe/federation.ts'
-import { verifySvidSync } from '../../../packages/identity/src/extras/spiffe/verify-svid.ts'
-import { NOW, type TestDomain, testDomain } from '../support/spiffe-support.ts'
+import { verifySvidSync } from '../../../../blocks/mtls/src/tls/verify-svid.ts'
+import { formatSpiffeBundle } from '../../../../packages/identity/src/federation/bundle.ts'
+import { MAX_FEDERATED_DOMAINS } from '../../../../packages/identity/src/federation/federation.ts'
+import { NOW, type TestDomain, testDomain } from '../../../packages/identity/support/spiffe-support.ts'
 
 const OWN = parseTrustDomain('own.test')
 const FOREIGN = parseTrustDomain('foreign.test')

@@ -1,4 +1,4 @@
-import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { createNodeKey, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   type Certificate,
   createCsr,
@@ -11,14 +11,22 @@ import {
   verifyPeer,
   verifyPeerSync,
   verifySvid,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { encodeCfsslRequest } from '../../../packages/identity/src/external/cfssl-request.ts'
-import { verifyIssued } from '../../../packages/identity/src/external/verify-issued.ts'
-import { type SyncVerifySvidOptions, verifySvidSync } from '../../../packages/identity/src/extras/spiffe/verify-svid.ts'
-import { testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
-import { basicConstraints, CLIENT, extKeyUsage, forgeName, keyUsage, LEAF, SERVER } from '../support/forge.ts'
-import { NOW, type TestDomain, testDomain, uris } from '../support/spiffe-support.ts'
+import { encodeCfsslRequest } from '../../../../blocks/external/src/ca/cfssl-request.ts'
+import { verifyIssued } from '../../../../blocks/external/src/ca/verify-issued.ts'
+import { type SyncVerifySvidOptions, verifySvidSync } from '../../../../blocks/mtls/src/tls/verify-svid.ts'
+import {
+  basicConstraints,
+  CLIENT,
+  extKeyUsage,
+  forgeName,
+  keyUsage,
+  LEAF,
+  SERVER,
+} from '../../../packages/identity/support/forge.ts'
+import { NOW, type TestDomain, testDomain, uris } from '../../../packages/identity/support/spiffe-support.ts'
+import { testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
 
 const ONE = 'spiffe://one.test'
 const HOUR_MS = 3_600_000

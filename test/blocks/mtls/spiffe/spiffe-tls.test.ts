@@ -9,7 +9,7 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   createCsr,
@@ -23,12 +23,12 @@ import {
   type Role,
   type TrustDomainRoots,
   viewOf,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { formatSpiffeBundle } from '../../../packages/identity/src/extras/spiffe/bundle.ts'
-import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
-import { bookWith, ofNode } from '../support/eviction-support.ts'
-import { issuingManager } from '../support/intermediate-support.ts'
+import { formatSpiffeBundle } from '../../../../packages/identity/src/federation/bundle.ts'
+import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
+import { bookWith, ofNode } from '../../membership/support/eviction-support.ts'
+import { issuingManager } from '../../membership/support/intermediate-support.ts'
 import { dial, echo, listen } from '../support/tls-support.ts'
 
 const ONE = parseTrustDomain('one.test')

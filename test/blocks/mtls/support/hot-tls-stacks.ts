@@ -20,7 +20,7 @@ import {
   hotGrpcChannel,
   hotHttp2,
   serveGrpc,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import { Agent, request as undiciRequest } from 'undici'
 import { type Gate, listening, type Stack } from './hot-tls-support.ts'
 

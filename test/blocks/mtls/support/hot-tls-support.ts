@@ -7,10 +7,10 @@ import {
   type HotTls,
   hotTls,
   peerOf,
-} from '@leastwise/identity/node/parts'
-import { evictionBook, notEvicted, type PeerIdentity, viewOf } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node/parts'
+import { evictionBook, notEvicted, type PeerIdentity, viewOf } from 'leastwise/identity/parts'
 import { onTestFinished } from 'vitest'
-import { type TestCluster, type TestNode, testCluster } from '../../support/test-authority.ts'
+import { type TestCluster, type TestNode, testCluster } from '../../../support/test-authority.ts'
 import { identityOf } from './tls-support.ts'
 
 const DAY_MS = 86_400_000

@@ -1,5 +1,5 @@
 import { basename, dirname, normalize } from 'node:path'
-import type { Files } from '@leastwise/identity/node/parts'
+import type { Files } from 'leastwise/identity/node/parts'
 
 interface Inode {
   bytes: Uint8Array<ArrayBuffer>

@@ -1,7 +1,6 @@
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
-import { type Certificate, parseCertificate } from '@leastwise/identity/parts'
-import { encodeText } from '../../../packages/identity/src/der/writer.ts'
-import { altNames, DAY_MS, HOUR_MS, ipName, keyId } from './external-support.ts'
+import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
+import { type Certificate, parseCertificate } from 'leastwise/identity/parts'
+import { encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -12,7 +11,8 @@ import {
   keyUsage,
   SERVER,
   subjectKeyId,
-} from './forge.ts'
+} from '../../../packages/identity/support/forge.ts'
+import { altNames, DAY_MS, HOUR_MS, ipName, keyId } from '../../external/support/external-support.ts'
 
 export interface ServerIdentity {
   readonly root: Certificate

@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { type ConnectionOptions, connect, createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
-import type { TlsIdentity } from '@leastwise/identity/node/parts'
+import type { TlsIdentity } from 'leastwise/identity/node/parts'
 import { onTestFinished } from 'vitest'
-import type { TestNode } from '../../support/test-authority.ts'
+import type { TestNode } from '../../../support/test-authority.ts'
 
 export const identityOf = ({ privateKey, certificateChain, trustBundle }: TestNode): TlsIdentity => ({
   privateKey,

@@ -5,9 +5,9 @@ import {
   type MembershipCommand,
   membership,
   type PeerIdentity,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { member } from '../../../../packages/identity/src/membership/member-authorizer.ts'
+import { member } from '../../../../blocks/membership/src/membership/member-authorizer.ts'
 import { inCluster } from '../../../../packages/identity/src/verifying/authorizer.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 

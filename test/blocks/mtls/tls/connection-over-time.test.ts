@@ -1,7 +1,7 @@
-import { clientContextOptions, peerOf, serverContextOptions } from '@leastwise/identity/node/parts'
+import { clientContextOptions, peerOf, serverContextOptions } from 'leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { testCluster } from '../../../support/test-authority.ts'
-import { dial, identityOf, listen } from '../../support/tls-support.ts'
+import { dial, identityOf, listen } from '../support/tls-support.ts'
 
 const HOUR_MS = 3_600_000
 

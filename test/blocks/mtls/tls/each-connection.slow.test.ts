@@ -10,7 +10,7 @@ import {
   memoryStore,
   type OpenIdentity,
   openIdentity,
-} from '@leastwise/identity/node'
+} from 'leastwise/identity/node'
 import {
   type HotTls,
   hotAgent,
@@ -20,20 +20,20 @@ import {
   hotTls,
   type ManagerTrust,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
-import { evictionBook, viewOf } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node/parts'
+import { evictionBook, viewOf } from 'leastwise/identity/parts'
 import * as undici from 'undici'
 import { onTestFinished } from 'vitest'
-import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
+import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-options.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { closedAtEnd, memoryCa, newGrant } from '../../blocks/support.ts'
+import { closedAtEnd, memoryCa, newGrant } from '../../machine/support.ts'
 import {
   describeEachConnection,
   NODE_KEEPS_CHECKED_REQUESTS,
   type Parties,
   type Way,
-} from '../../support/each-connection.ts'
-import { serverIdentity } from '../../support/server-identity.ts'
+} from '../support/each-connection.ts'
+import { serverIdentity } from '../support/server-identity.ts'
 import {
   type Client,
   keepAliveAgent,
@@ -44,8 +44,8 @@ import {
   withHttps,
   withSocket,
   withWebSocket,
-} from '../../support/tls-clients.ts'
-import { identityOf } from '../../support/tls-support.ts'
+} from '../support/tls-clients.ts'
+import { identityOf } from '../support/tls-support.ts'
 
 const DAY_MS = 86_400_000
 

@@ -12,11 +12,11 @@ import {
   createConnectionRegistry,
   peerOf,
   serverContextOptions,
-} from '@leastwise/identity/node/parts'
-import { type EvictionBook, evictionBook, notEvicted, type PeerIdentity, viewOf } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node/parts'
+import { type EvictionBook, evictionBook, notEvicted, type PeerIdentity, viewOf } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type TestCluster, type TestNode, testCluster } from '../../../support/test-authority.ts'
-import { dial, identityOf, listen } from '../../support/tls-support.ts'
+import { dial, identityOf, listen } from '../support/tls-support.ts'
 
 const DAY_MS = 86_400_000
 const now = Math.floor(Date.now() / 1000) * 1000

@@ -13,12 +13,12 @@ import {
   createConnectionRegistry,
   peerOf,
   serverContextOptions,
-} from '@leastwise/identity/node/parts'
-import { type EvictionBook, evictionBook, formatCertificateChain, notEvicted, viewOf } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node/parts'
+import { type EvictionBook, evictionBook, formatCertificateChain, notEvicted, viewOf } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { crossSigned } from '../../../packages/identity/support/cross-signed.ts'
 import { type TestCluster, type TestNode, testCluster } from '../../../support/test-authority.ts'
-import { crossSigned } from '../../support/cross-signed.ts'
-import { identityOf } from '../../support/tls-support.ts'
+import { identityOf } from '../support/tls-support.ts'
 
 const DAY_MS = 86_400_000
 const now = Math.floor(Date.now() / 1000) * 1000

@@ -1,12 +1,12 @@
 import { createPrivateKey } from 'node:crypto'
 import { Agent } from 'node:https'
 import { format, inspect } from 'node:util'
-import { clientContextOptions, openSigner, serverContextOptions } from '@leastwise/identity/node'
-import { hotTls } from '@leastwise/identity/node/parts'
+import { clientContextOptions, openSigner, serverContextOptions } from 'leastwise/identity/node'
+import { hotTls } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { withCurrentCertificate } from '../../../../packages/identity/src/node/tls/login-options.ts'
+import { withCurrentCertificate } from '../../../../blocks/mtls/src/tls/login-options.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { identityOf } from '../../support/tls-support.ts'
+import { identityOf } from '../support/tls-support.ts'
 
 const PLACEHOLDER = '[private key: use toString()]'
 const node = identityOf(await (await testCluster()).issue())

@@ -1,11 +1,10 @@
 import { EventEmitter } from 'node:events'
 import { type ClientHttp2Stream, createSecureServer } from 'node:http2'
-import { resetsApart } from '@leastwise/base/node'
-import { serverContextOptions } from '@leastwise/identity/node/parts'
+import { resetsApart, serverContextOptions } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { lastLineOf, leavesAfterFirstCall } from '../../../support/leaving-peer.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { identityOf } from '../../support/tls-support.ts'
+import { identityOf } from '../support/tls-support.ts'
 
 // If streams are reset immediately, the client hangs within the first ten rounds.
 const ROUNDS = 30
@@ -14,7 +13,7 @@ const ROUNDS = 30
 const CLIENT = `
   import { EmptySchema } from '@bufbuild/protobuf/wkt'
   import { createGrpcTransport } from '@connectrpc/connect-node'
-  import { hotHttp2, hotTls } from '@leastwise/identity/node/parts'
+  import { hotHttp2, hotTls } from 'leastwise/identity/node/parts'
   const { authority, identity, rounds } = JSON.parse(process.env.LEASTWISE_TOLD)
   const hot = hotTls({ ...identity, privateKey: Uint8Array.from(identity.privateKey) })
   const parent = { typeName: 'test.Streams' }

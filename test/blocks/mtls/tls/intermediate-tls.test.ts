@@ -8,23 +8,29 @@ import {
   serverContextOptions,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   createCsr,
   formatCertificateChain,
   issueCertificate,
   verifyPeerSync,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { observePeer } from '../../../../packages/identity/src/node/extras/phased-rotation/observe-peer.ts'
-import { rootIdOf } from '../../../../packages/identity/src/rotation/root-id.ts'
+import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
+import { observePeer } from '../../../../manager/packages/swarm/src/node/phased-rotation/observe-peer.ts'
+import { codeOf } from '../../../packages/identity/support/forge.ts'
 import { type TestCluster, testCluster, testNodeId } from '../../../support/test-authority.ts'
-import { codeOf } from '../../support/forge.ts'
-import { type Forged, forgeries } from '../../support/intermediate-forgeries.ts'
-import { DAY, deps, type IssuingManager, issuingManager, withManagers } from '../../support/intermediate-support.ts'
-import { crossed, rootOfCluster } from '../../support/rotation-support.ts'
-import { dial, echo, identityOf, listen } from '../../support/tls-support.ts'
+import { type Forged, forgeries } from '../../membership/support/intermediate-forgeries.ts'
+import {
+  DAY,
+  deps,
+  type IssuingManager,
+  issuingManager,
+  withManagers,
+} from '../../membership/support/intermediate-support.ts'
+import { crossed, rootOfCluster } from '../../membership/support/rotation-support.ts'
+import { dial, echo, identityOf, listen } from '../support/tls-support.ts'
 
 let cluster: TestCluster
 let issuer: IssuingManager

@@ -2,8 +2,9 @@
 import { once } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import { errorCodeOf } from '@leastwise/base'
-import { createNodeKey, systemPorts, systemVerifier } from '@leastwise/identity/node'
-import { clientContextOptions, type PeerTrust, peerOf, serverContextOptions } from '@leastwise/identity/node/parts'
+import * as fc from 'fast-check'
+import { createNodeKey, systemPorts, systemVerifier } from 'leastwise/identity/node'
+import { clientContextOptions, type PeerTrust, peerOf, serverContextOptions } from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   createCsr,
@@ -19,11 +20,10 @@ import {
   type Signer,
   selfSignedRoot,
   verifyPeer,
-} from '@leastwise/identity/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { crossSignRoot } from '../../../../packages/identity/src/rotation/cross-sign.ts'
-import { dial, listen } from '../../support/tls-support.ts'
+import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
+import { dial, listen } from '../support/tls-support.ts'
 
 const DAY_MS = 86_400_000
 const START = Date.now()

@@ -12,7 +12,7 @@ import {
   peerOf,
   serverContextOptions,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   createCsr,
@@ -20,9 +20,10 @@ import {
   formatCertificateChain,
   issueCertificate,
   viewOf,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
-import { verifyServer } from '../../../../packages/identity/src/node/tls/manager-check.ts'
+import { verifyServer } from '../../../../blocks/mtls/src/tls/manager-check.ts'
+import { authorityKeyId, LEAF, subjectKeyId } from '../../../packages/identity/support/forge.ts'
 import {
   type TestCluster,
   type TestNode,
@@ -30,10 +31,9 @@ import {
   testClusterId,
   testNodeId,
 } from '../../../support/test-authority.ts'
-import { bookWith, ofNode } from '../../support/eviction-support.ts'
-import { authorityKeyId, LEAF, subjectKeyId } from '../../support/forge.ts'
-import { DAY, deps, issuingManager, subjectOf, withManagers } from '../../support/intermediate-support.ts'
-import { dial, identityOf, listen } from '../../support/tls-support.ts'
+import { bookWith, ofNode } from '../../membership/support/eviction-support.ts'
+import { DAY, deps, issuingManager, subjectOf, withManagers } from '../../membership/support/intermediate-support.ts'
+import { dial, identityOf, listen } from '../support/tls-support.ts'
 
 let cluster: TestCluster
 let manager: TestNode

@@ -1,14 +1,14 @@
 import { once } from 'node:events'
 import { connect, createSecureServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
-import { clientContextOptions, hotHttp2, hotTls } from '@leastwise/identity/node/parts'
+import { clientContextOptions, hotHttp2, hotTls } from 'leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { brokenConversation, brokenRequests } from '../../../support/broken-frames.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { STACKS } from '../../support/hot-tls-stacks.ts'
-import { gate, pair } from '../../support/hot-tls-support.ts'
-import { identityOf } from '../../support/tls-support.ts'
+import { STACKS } from '../support/hot-tls-stacks.ts'
+import { gate, pair } from '../support/hot-tls-support.ts'
+import { identityOf } from '../support/tls-support.ts'
 
 const CLIENTS = 40
 const PATIENCE_MS = 30

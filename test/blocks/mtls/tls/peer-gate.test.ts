@@ -15,7 +15,7 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   allowRoles,
   createCsr,
@@ -25,14 +25,14 @@ import {
   type HeldEvictions,
   holdEvictions,
   issueCertificate,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { createEvictionPublisher } from '../../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
+import { createEvictionPublisher } from '../../../../manager/packages/manager/src/nodes/eviction-publishing/eviction-publisher.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../support/test-authority.ts'
-import { bookWith, ofNode, signerOf } from '../../support/eviction-support.ts'
-import { DAY, deps, issuingManager } from '../../support/intermediate-support.ts'
-import { dial, echo, identityOf } from '../../support/tls-support.ts'
+import { bookWith, ofNode, signerOf } from '../../membership/support/eviction-support.ts'
+import { DAY, deps, issuingManager } from '../../membership/support/intermediate-support.ts'
+import { dial, echo, identityOf } from '../support/tls-support.ts'
 
 let cluster: TestCluster
 let manager: TestNode

@@ -1,8 +1,8 @@
 import type { DetailedPeerCertificate } from 'node:tls'
-import type { Certificate } from '@leastwise/identity/parts'
+import type { Certificate } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { verifyServer } from '../../../../packages/identity/src/node/tls/manager-check.ts'
-import { presentedChain } from '../../../../packages/identity/src/node/tls/peer-of.ts'
+import { verifyServer } from '../../../../blocks/mtls/src/tls/manager-check.ts'
+import { presentedChain } from '../../../../blocks/mtls/src/tls/peer-of.ts'
 import { MAX_TRUST_BUNDLE_ROOTS } from '../../../../packages/identity/src/verifying/trust-bundle.ts'
 import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
 

@@ -4,7 +4,7 @@ import { Duplex } from 'node:stream'
 import { connect, createServer, type TLSSocket, type TlsOptions } from 'node:tls'
 import { format } from 'node:util'
 import * as grpc from '@grpc/grpc-js'
-import { type HotTls, hotGrpcChannel, hotTls, serveGrpc } from '@leastwise/identity/node/parts'
+import { type HotTls, hotGrpcChannel, hotTls, serveGrpc } from 'leastwise/identity/node/parts'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import {
   hideKeyOf,
@@ -13,12 +13,12 @@ import {
   sessionOf,
   underlyingStreamOf,
   watchGrpcCall,
-} from '../../../../packages/identity/src/node/tls/private-fields.ts'
-import { contextSettingsOf } from '../../../../packages/identity/src/node/tls/stock-settings.ts'
-import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
+} from '../../../../blocks/mtls/src/tls/private-fields.ts'
+import { contextSettingsOf } from '../../../../blocks/mtls/src/tls/stock-settings.ts'
+import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-options.ts'
 import { type TestNode, testCluster } from '../../../support/test-authority.ts'
-import { listening } from '../../support/hot-tls-support.ts'
-import { dial, identityOf, listen } from '../../support/tls-support.ts'
+import { listening } from '../support/hot-tls-support.ts'
+import { dial, identityOf, listen } from '../support/tls-support.ts'
 
 let node: TestNode
 beforeAll(async () => {

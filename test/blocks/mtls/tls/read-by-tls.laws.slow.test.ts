@@ -1,5 +1,6 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
+import * as fc from 'fast-check'
+import { createNodeKey, systemVerifier } from 'leastwise/identity/node'
 import {
   type Certificate,
   createCsr,
@@ -7,8 +8,7 @@ import {
   parseCertificate,
   parseCsr,
   verifyCsr,
-} from '@leastwise/identity/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { encodeElement, encodeSequence } from '../../../../packages/identity/src/der/writer.ts'
 import { verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
@@ -22,7 +22,7 @@ import {
   LEAF,
   SERVER,
   subjectKeyId,
-} from '../../support/forge.ts'
+} from '../../../packages/identity/support/forge.ts'
 
 const key = createNodeKey()
 const NAME = forgeName([CN, 'root'])

@@ -1,10 +1,10 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:tls'
-import { hotTls, type TlsIdentity } from '@leastwise/identity/node/parts'
+import { hotTls, type TlsIdentity } from 'leastwise/identity/node/parts'
 import { expect, it, vi } from 'vitest'
 import { testCluster } from '../../../support/test-authority.ts'
-import { listening } from '../../support/hot-tls-support.ts'
-import { identityOf } from '../../support/tls-support.ts'
+import { listening } from '../support/hot-tls-support.ts'
+import { identityOf } from '../support/tls-support.ts'
 
 const [cluster, other] = [await testCluster(), await testCluster()]
 const own = identityOf(await cluster.issue({ role: 'manager' }))

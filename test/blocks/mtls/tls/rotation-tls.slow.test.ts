@@ -1,13 +1,13 @@
-import { clientContextOptions, peerOf, serverContextOptions, systemVerifier } from '@leastwise/identity/node/parts'
-import { type Certificate, formatCertificateChain } from '@leastwise/identity/parts'
+import { clientContextOptions, peerOf, serverContextOptions, systemVerifier } from 'leastwise/identity/node/parts'
+import { type Certificate, formatCertificateChain } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { selfIssuedBridges } from '../../../../packages/identity/src/extras/phased-rotation/self-issued-bridges.ts'
-import { learnBridges } from '../../../../packages/identity/src/node/extras/phased-rotation/learn-bridges.ts'
-import { observePeer } from '../../../../packages/identity/src/node/extras/phased-rotation/observe-peer.ts'
-import { rootIdOf } from '../../../../packages/identity/src/rotation/root-id.ts'
+import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
+import { learnBridges } from '../../../../manager/packages/swarm/src/node/phased-rotation/learn-bridges.ts'
+import { observePeer } from '../../../../manager/packages/swarm/src/node/phased-rotation/observe-peer.ts'
+import { selfIssuedBridges } from '../../../../manager/packages/swarm/src/phased-rotation/self-issued-bridges.ts'
 import { type TestCluster, type TestNode, testCluster } from '../../../support/test-authority.ts'
-import { crossed, dockerCrossed, rootOfCluster } from '../../support/rotation-support.ts'
-import { dial, echo, identityOf, listen } from '../../support/tls-support.ts'
+import { crossed, dockerCrossed, rootOfCluster } from '../../membership/support/rotation-support.ts'
+import { dial, echo, identityOf, listen } from '../support/tls-support.ts'
 
 let one: TestCluster
 let two: TestCluster

@@ -2,16 +2,16 @@
 
 import { createServer, type RequestOptions } from 'node:https'
 import { checkServerIdentity } from 'node:tls'
-import { clientContextOptions } from '@leastwise/identity/node'
-import { type HotAgentOptions, hotAgent, hotTls } from '@leastwise/identity/node/parts'
-import { noEvictions } from '@leastwise/identity/parts'
+import { clientContextOptions } from 'leastwise/identity/node'
+import { type HotAgentOptions, hotAgent, hotTls } from 'leastwise/identity/node/parts'
+import { noEvictions } from 'leastwise/identity/parts'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
+import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-options.ts'
 import { listenForTest } from '../../../support/forward-proxy.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { wrong } from '../../blocks/support.ts'
-import { keepAliveAgent, type ServerCheck, withHttps } from '../../support/tls-clients.ts'
-import { identityOf } from '../../support/tls-support.ts'
+import { wrong } from '../../machine/support.ts'
+import { keepAliveAgent, type ServerCheck, withHttps } from '../support/tls-clients.ts'
+import { identityOf } from '../support/tls-support.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -13,12 +13,12 @@ import {
   hotGrpcChannel,
   hotHttp2,
   hotTls,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import { Agent, request as undiciRequest } from 'undici'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type TestNode, testCluster } from '../../../support/test-authority.ts'
-import { listening } from '../../support/hot-tls-support.ts'
-import { identityOf } from '../../support/tls-support.ts'
+import { listening } from '../support/hot-tls-support.ts'
+import { identityOf } from '../support/tls-support.ts'
 
 let node: TestNode
 beforeAll(async () => {

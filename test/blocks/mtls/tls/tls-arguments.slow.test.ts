@@ -4,11 +4,11 @@ import { once } from 'node:events'
 import { createServer, type RequestOptions } from 'node:https'
 import { connect, type TLSSocket } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
-import * as node from '@leastwise/identity/node/parts'
-import * as identity from '@leastwise/identity/parts'
+import * as node from 'leastwise/identity/node/parts'
+import * as identity from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { learnBridges } from '../../../../packages/identity/src/node/extras/phased-rotation/learn-bridges.ts'
-import { observePeer } from '../../../../packages/identity/src/node/extras/phased-rotation/observe-peer.ts'
+import { learnBridges } from '../../../../manager/packages/swarm/src/node/phased-rotation/learn-bridges.ts'
+import { observePeer } from '../../../../manager/packages/swarm/src/node/phased-rotation/observe-peer.ts'
 import {
   ca,
   clusterId,
@@ -29,7 +29,7 @@ import {
 import { callWith } from '../../../mistakes/support/decision.ts'
 import { pass } from '../../../mistakes/support/mistakes.ts'
 import { isServed, listen, respond } from '../../../mistakes/support/network.ts'
-import { keepAliveAgent } from '../../support/tls-clients.ts'
+import { keepAliveAgent } from '../support/tls-clients.ts'
 
 const serverOf = (tls: node.TlsIdentity) =>
   createServer({ ...node.serverContextOptions(tls), ALPNProtocols: ['http/1.1'] }, respond)

@@ -10,17 +10,17 @@ import {
   hotGrpcChannel,
   hotTls,
   serverContextOptions,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { httpsPost } from '../../../../packages/identity/src/node/external/https-post.ts'
-import { createAnonymousDialer } from '../../../../packages/identity/src/node/tls/anonymous-dialer.ts'
-import type { ManagerTrust } from '../../../../packages/identity/src/node/tls/manager-check.ts'
-import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
+import { httpsPost } from '../../../../blocks/external/src/ca/https-post.ts'
+import { createAnonymousDialer } from '../../../../blocks/mtls/src/tls/anonymous-dialer.ts'
+import type { ManagerTrust } from '../../../../blocks/mtls/src/tls/manager-check.ts'
+import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-options.ts'
 import { listenForTest, setProxyVariables } from '../../../support/forward-proxy.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { codeOf } from '../../blocks/grpc-support.ts'
-import { openServer } from '../../blocks/protocol/support.ts'
-import { ask } from '../../blocks/support.ts'
+import { codeOf } from '../../machine/grpc-support.ts'
+import { openServer } from '../../machine/protocol/support.ts'
+import { ask } from '../../machine/support.ts'
 
 const cluster = await testCluster()
 const [manager, worker] = [await cluster.issue({ role: 'manager' }), await cluster.issue()]

@@ -11,7 +11,7 @@ import {
   peerOf,
   serverContextOptions,
   systemVerifier,
-} from '@leastwise/identity/node/parts'
+} from 'leastwise/identity/node/parts'
 import {
   type Certificate,
   type ClusterId,
@@ -19,14 +19,14 @@ import {
   type MembershipCommand,
   membership,
   parseTrustBundle,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { member } from '../../../../packages/identity/src/membership/member-authorizer.ts'
-import { secureContextOptions } from '../../../../packages/identity/src/node/tls/tls-options.ts'
+import { member } from '../../../../blocks/membership/src/membership/member-authorizer.ts'
+import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-options.ts'
+import { crossSigned } from '../../../packages/identity/support/cross-signed.ts'
 import { type TestCluster, type TestNode, testCluster, testClusterId } from '../../../support/test-authority.ts'
 import { thrownBy } from '../../../support/thrown-by.ts'
-import { crossSigned } from '../../support/cross-signed.ts'
-import { dial, echo, identityOf, listen, type TestServer } from '../../support/tls-support.ts'
+import { dial, echo, identityOf, listen, type TestServer } from '../support/tls-support.ts'
 
 let ours: TestCluster
 let foreign: TestCluster

@@ -1,11 +1,11 @@
 import { createServer, type Socket } from 'node:net'
-import { hotTls } from '@leastwise/identity/node/parts'
+import { hotTls } from 'leastwise/identity/node/parts'
 import * as undici from 'undici'
 import { expect, it } from 'vitest'
-import { createUndiciAgents } from '../../../../packages/identity/src/node/tls/undici-agents.ts'
+import { createUndiciAgents } from '../../../../blocks/mtls/src/tls/undici-agents.ts'
 import { listenForTest } from '../../../support/forward-proxy.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { identityOf } from '../../support/tls-support.ts'
+import { identityOf } from '../support/tls-support.ts'
 
 it('requests to a silent server make their handshakes side by side, so they do not time out one by one', async () => {
   const hot = hotTls(identityOf(await (await testCluster()).issue({ role: 'worker' })))

@@ -1,11 +1,11 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { X509Certificate } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { LIST_WATCH, type ListWatch } from '@leastwise/base/node'
-import { type BlockEvent, type Ca, createManualClock, generateUnlockKey, memoryStore } from '@leastwise/identity/node'
+import { LIST_WATCH, type ListWatch } from '@leastwise/server/protocol/list-watch.ts'
+import { type BlockEvent, type Ca, createManualClock, generateUnlockKey, memoryStore } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
-import { memoryCa, newCsr, newGrant, testCa, wrong } from './support.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { memoryCa, newCsr, newGrant, testCa, wrong } from '../../machine/support.ts'
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000]
 
@@ -93,7 +93,7 @@ describe('the token of a node', () => {
   })
 
   it('is read from a sample of release 0.9, in a snapshot and in a later record', async () => {
-    const text = readFileSync(new URL('../../vectors/identity/node-origins.json', import.meta.url), 'utf8')
+    const text = readFileSync(new URL('../../../vectors/identity/node-origins.json', import.meta.url), 'utf8')
     const sample = JSON.parse(text) as { now: number; unlockKey: string; state: string; nodes: object[] }
     const directory = tempDir()
     writeFileSync(`${directory}/ca.state`, sample.state, { mode: 0o600 })

@@ -1,9 +1,9 @@
-import { createManualClock, openCa, openIdentity } from '@leastwise/identity/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { createManualClock, openCa, openIdentity } from 'leastwise/identity/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { spiedStore } from '../../base/node/block-state/support.ts'
-import { until } from '../../support/until.ts'
-import { closedAtEnd, newCsr, newGrant } from './support.ts'
+import { until } from '../../../support/until.ts'
+import { closedAtEnd, newCsr, newGrant } from '../../machine/support.ts'
+import { spiedStore } from '../../storage/state/support.ts'
 
 const coded = (code: string, message: string): Error => Object.assign(new Error(message), { code })
 const FULL = coded('53100', 'could not extend file: No space left on device')

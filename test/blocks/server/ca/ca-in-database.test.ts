@@ -1,6 +1,6 @@
 // A new CA does not store its root's key unencrypted in a ready-made database store.
-import { createNodeKey, openCa, type SqliteHandle, sqliteStore } from '@leastwise/identity/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { createNodeKey, openCa, type SqliteHandle, sqliteStore } from 'leastwise/identity/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 
 /** This ready-made store needs no driver, because it keeps the records of such a Sequelize in memory. */

@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createManualClock } from '@leastwise/identity/node'
+import { createManualClock } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
-import { testStore } from '../../support/test-store.ts'
-import { memoryCa, newCsr } from './support.ts'
+import { testStore } from '../../../support/test-store.ts'
+import { memoryCa, newCsr } from '../../machine/support.ts'
 
 it('opens the CA that release 0.8 has stored in parts, with a claim among its records', async () => {
   const sample = JSON.parse(
-    readFileSync(join(import.meta.dirname, '../../vectors/identity/ca-in-parts.json'), 'utf8'),
+    readFileSync(join(import.meta.dirname, '../../../vectors/identity/ca-in-parts.json'), 'utf8'),
   ) as {
     readonly now: number
     readonly clusterId: string

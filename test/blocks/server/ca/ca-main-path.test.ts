@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto'
-import { openCa, openIdentity } from '@leastwise/identity/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { openCa, openIdentity } from 'leastwise/identity/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
-import { closedAtEnd, newCsr } from './support.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { closedAtEnd, newCsr } from '../../machine/support.ts'
 
 describe('the main path of openCa', () => {
   it('signs for a token, renews, evicts, and keeps all that after a restart', async () => {

@@ -2,14 +2,14 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import timers from 'node:timers/promises'
-import { memoryStore, openCa } from '@leastwise/identity/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { memoryStore, openCa } from 'leastwise/identity/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { parseCertificate } from '../../../packages/identity/src/certificate/certificate.ts'
-import { readEntries, readSignedList } from '../../../packages/identity/src/eviction/list-codec.ts'
-import { tempDir } from '../../support/temp-dir.ts'
-import { DAY, HOUR, MINUTE, runningClock } from './running-clock.ts'
-import { closedAtEnd, newCsr, newGrant } from './support.ts'
+import { readEntries, readSignedList } from '../../../../blocks/membership/src/eviction/list-codec.ts'
+import { parseCertificate } from '../../../../packages/identity/src/certificate/certificate.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { DAY, HOUR, MINUTE, runningClock } from '../../machine/running-clock.ts'
+import { closedAtEnd, newCsr, newGrant } from '../../machine/support.ts'
 
 /** A CA with one manager. `listed` returns the ids and serial numbers in its list. */
 async function start(lifetimeMs: number) {
@@ -174,7 +174,7 @@ describe('a step of the clock of a CA', () => {
 describe('a CA whose last call in release 0.7 was setRole for an expired node', () => {
   it('opens, keeps its evictions, and signs', async () => {
     const sample = JSON.parse(
-      readFileSync(join(import.meta.dirname, '../../vectors/identity/ca-that-0.7-cannot-open.json'), 'utf8'),
+      readFileSync(join(import.meta.dirname, '../../../vectors/identity/ca-that-0.7-cannot-open.json'), 'utf8'),
     ) as { now: number; evicted: string; files: Record<string, string> }
     const directory = tempDir()
     for (const [name, text] of Object.entries(sample.files)) writeFileSync(join(directory, name), text, { mode: 0o600 })

@@ -1,4 +1,4 @@
-import { openBlock } from '@leastwise/base/node'
+import { openBlock } from '@leastwise/storage/block/open-block.ts'
 import {
   createNodeKey,
   memoryStore,
@@ -8,24 +8,33 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
-import { type Authority, createCsr, IdentityError, openAuthority, parseCertificate } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node'
+import { type Authority, createCsr, IdentityError, openAuthority, parseCertificate } from 'leastwise/identity/parts'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { rootProblem } from '../../../packages/identity/src/certificate/issuer-rules.ts'
-import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
-import { EVICTION_MARGIN_MS } from '../../../packages/identity/src/membership/membership.ts'
-import { nodeOf } from '../../../packages/identity/src/membership/membership-state.ts'
-import { type CaEvent, type CaState, NO_CA } from '../../../packages/identity/src/node/blocks/ca/ca-events.ts'
-import { openIssuers } from '../../../packages/identity/src/node/blocks/ca/ca-issuers.ts'
-import { openCaLog } from '../../../packages/identity/src/node/blocks/ca/ca-log.ts'
-import { planCertificate } from '../../../packages/identity/src/node/blocks/ca/ca-nodes.ts'
-import { createRestoreWarning } from '../../../packages/identity/src/node/blocks/ca/ca-restore-warning.ts'
-import { readIntermediates } from '../../../packages/identity/src/node/blocks/ca/ca-root.ts'
-import { delaysRotation } from '../../../packages/identity/src/node/blocks/ca/ca-rotation.ts'
-import { createReturnRequest } from '../../../packages/identity/src/node/blocks/return-request.ts'
-import { testCluster } from '../../support/test-authority.ts'
-import { authorityKeyId, basicConstraints, CA, CN, forge, forgeName, keyUsage, subjectKeyId } from '../support/forge.ts'
-import { memoryCa, newCsr, newGrant, wrong } from './support.ts'
+import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
+import { EVICTION_MARGIN_MS } from '../../../../blocks/membership/src/membership/membership.ts'
+import { nodeOf } from '../../../../blocks/membership/src/membership/membership-state.ts'
+import { type CaEvent, type CaState, NO_CA } from '../../../../blocks/server/src/ca/ca-events.ts'
+import { openIssuers } from '../../../../blocks/server/src/ca/ca-issuers.ts'
+import { openCaLog } from '../../../../blocks/server/src/ca/ca-log.ts'
+import { planCertificate } from '../../../../blocks/server/src/ca/ca-nodes.ts'
+import { createRestoreWarning } from '../../../../blocks/server/src/ca/ca-restore-warning.ts'
+import { readIntermediates } from '../../../../blocks/server/src/ca/ca-root.ts'
+import { delaysRotation } from '../../../../blocks/server/src/ca/ca-rotation.ts'
+import { createReturnRequest } from '../../../../blocks/server/src/protocol/return-request.ts'
+import { rootProblem } from '../../../../packages/identity/src/certificate/issuer-rules.ts'
+import {
+  authorityKeyId,
+  basicConstraints,
+  CA,
+  CN,
+  forge,
+  forgeName,
+  keyUsage,
+  subjectKeyId,
+} from '../../../packages/identity/support/forge.ts'
+import { testCluster } from '../../../support/test-authority.ts'
+import { memoryCa, newCsr, newGrant, wrong } from '../../machine/support.ts'
 
 const cluster = await testCluster({ commonName: 'external' })
 const { root } = cluster

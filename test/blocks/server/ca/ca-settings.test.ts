@@ -1,6 +1,6 @@
 // The CA stores `lifetimeMs`, `graceMs` and `temporary`, and its evictions outlast the longest recorded lifetime.
 import { writeFileSync } from 'node:fs'
-import { createCsr, parseCertificateChain } from '@leastwise/identity'
+import { createCsr, parseCertificateChain } from 'leastwise/identity'
 import {
   type Ca,
   type CaOptions,
@@ -9,14 +9,14 @@ import {
   memoryStore,
   openCa,
   openIdentity,
-} from '@leastwise/identity/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+} from 'leastwise/identity/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { readEntries, readSignedList } from '../../../packages/identity/src/eviction/list-codec.ts'
-import { tempDir } from '../../support/temp-dir.ts'
-import sample from '../../vectors/identity/ca-settings.json' with { type: 'json' }
-import { HOUR_MS, noPeer, refusalOf } from './return-support.ts'
-import { closedAtEnd, memoryCa, newGrant } from './support.ts'
+import { readEntries, readSignedList } from '../../../../blocks/membership/src/eviction/list-codec.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import sample from '../../../vectors/identity/ca-settings.json' with { type: 'json' }
+import { HOUR_MS, noPeer, refusalOf } from '../../machine/return-support.ts'
+import { closedAtEnd, memoryCa, newGrant } from '../../machine/support.ts'
 
 const certify = async (ca: Ca, grant: object = {}): Promise<string> =>
   await ca.sign((await createCsr(createNodeKey())).pem, { ...newGrant(), ...grant })

@@ -1,13 +1,13 @@
 import { generateKeyPairSync } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { createManualClock } from '@leastwise/identity/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { createManualClock } from 'leastwise/identity/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
-import { watchWarnings } from './protocol/support.ts'
-import { HOUR, runningClock } from './running-clock.ts'
-import { memoryCa, newCsr, newGrant, testCa, wrong } from './support.ts'
-import { certify, confirm, type Holder, openLeakedCa, renew } from './theft-support.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { watchWarnings } from '../../machine/protocol/support.ts'
+import { HOUR, runningClock } from '../../machine/running-clock.ts'
+import { memoryCa, newCsr, newGrant, testCa, wrong } from '../../machine/support.ts'
+import { certify, confirm, type Holder, openLeakedCa, renew } from '../../machine/theft-support.ts'
 
 const exposed = true
 const newKey = (): string =>
@@ -101,7 +101,7 @@ describe('the rotation of an exposed root', () => {
 
   it.each(['during', 'after'] as const)('holds in a stored sample from %s it, also after a snapshot', async (when) => {
     watchWarnings()
-    const text = readFileSync(new URL('../../vectors/identity/exposed-root.json', import.meta.url), 'utf8')
+    const text = readFileSync(new URL('../../../vectors/identity/exposed-root.json', import.meta.url), 'utf8')
     const sample = JSON.parse(text) as Record<typeof when | 'unlockKey', string> &
       Record<'forged' | 'real', Holder['peer']> & { now: number }
     const [options, next] = [

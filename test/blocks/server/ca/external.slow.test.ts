@@ -7,13 +7,13 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
-import { parseZone, type SigningAuthority, selfSignedRoot } from '@leastwise/identity/parts'
+} from 'leastwise/identity/node'
+import { parseZone, type SigningAuthority, selfSignedRoot } from 'leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
-import { listSignerId } from '../../../packages/identity/src/node/blocks/list-roots.ts'
-import { testCluster } from '../../support/test-authority.ts'
-import { ask, followUntil, memoryCa, newCsr, newGrant, renewingManager, serve, wrong } from './support.ts'
+import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
+import { listSignerId } from '../../../../blocks/server/src/protocol/list-roots.ts'
+import { testCluster } from '../../../support/test-authority.ts'
+import { ask, followUntil, memoryCa, newCsr, newGrant, renewingManager, serve, wrong } from '../../machine/support.ts'
 
 async function externalCa() {
   const { authority, root } = await testCluster()

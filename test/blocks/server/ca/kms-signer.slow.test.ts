@@ -1,13 +1,13 @@
 import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
-import { openAuthority, type Signer, selfSignedRoot } from '@leastwise/identity'
-import { memoryStore, openCa, openIdentity, systemPorts } from '@leastwise/identity/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+import { openAuthority, type Signer, selfSignedRoot } from 'leastwise/identity'
+import { memoryStore, openCa, openIdentity, systemPorts } from 'leastwise/identity/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
-import { VersionedKey } from '../../support/versioned-key.ts'
-import { collectWarnings } from '../../support/warnings.ts'
-import { newCsr, newGrant } from './support.ts'
+import { VersionedKey } from '../../../support/versioned-key.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
+import { newCsr, newGrant } from '../../machine/support.ts'
 
 describe('a CA whose KMS has rotated the root key', () => {
   it.each(['openCa', 'rotateRoot'])(

@@ -1,17 +1,17 @@
 import { execSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseCertificate, parseClusterId, verifyPeer } from '@leastwise/identity'
-import { createManualClock, memoryStore, openCa, systemPorts } from '@leastwise/identity/node'
+import { parseCertificate, parseClusterId, verifyPeer } from 'leastwise/identity'
+import { createManualClock, memoryStore, openCa, systemPorts } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { blocks } from '../../docs/blocks.ts'
-import { requires } from '../../support/probes.ts'
-import { tempDir } from '../../support/temp-dir.ts'
-import { collectWarnings } from '../../support/warnings.ts'
-import { memoryCa, newCsr, newGrant } from './support.ts'
+import { blocks } from '../../../docs/blocks.ts'
+import { requires } from '../../../support/probes.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
+import { memoryCa, newCsr, newGrant } from '../../machine/support.ts'
 
 const ROOTS = JSON.parse(
-  readFileSync(join(import.meta.dirname, '../../vectors/identity/other-roots.json'), 'utf8'),
+  readFileSync(join(import.meta.dirname, '../../../vectors/identity/other-roots.json'), 'utf8'),
 ) as Record<string, { readonly root: string; readonly key: string }>
 const clock = createManualClock({ now: Date.UTC(2027, 0, 1) })
 
@@ -67,7 +67,7 @@ describe('a root of another tool', () => {
 })
 
 describe('the remedy in the manual [needs openssl]', requires('openssl'), () => {
-  const manual = readFileSync(join(import.meta.dirname, '../../../examples/recipes/repair-a-root.md'), 'utf8')
+  const manual = readFileSync(join(import.meta.dirname, '../../../../examples/recipes/repair-a-root.md'), 'utf8')
   const commands = blocks(manual).at(-1)!.text
   const example = (name: string): string => new RegExp(`(?<=\`)${name}=[^\`]+`).exec(manual)![0]
   const KEY_ID = 'subjectKeyIdentifier=5c0e77a1'

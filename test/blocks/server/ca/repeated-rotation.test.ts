@@ -1,6 +1,6 @@
-import { generateUnlockKey, memoryStore, openCa } from '@leastwise/identity/node'
+import { generateUnlockKey, memoryStore, openCa } from 'leastwise/identity/node'
 import { expect, it, vi } from 'vitest'
-import { collectWarnings } from '../../support/warnings.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
 
 it('a rotation to the current root changes nothing, so a program may ask for it at each start', async () => {
   const onEvent = vi.fn()

@@ -1,4 +1,4 @@
-import { generateUnlockKey, memoryStore, openCa } from '@leastwise/identity/node'
+import { generateUnlockKey, memoryStore, openCa } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
 
 it('a running CA refuses the newer records of another CA with the same unlock key', async () => {

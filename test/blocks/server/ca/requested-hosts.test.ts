@@ -1,18 +1,25 @@
-import { createNodeKey } from '@leastwise/identity/node'
+import { createNodeKey } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certificate/algorithms.ts'
-import { BOOLEAN, explicit, implicit, OCTET_STRING, SET, UTF8_STRING } from '../../../packages/identity/src/der/tags.ts'
+import { encodeCommonName } from '../../../../blocks/server/src/protocol/request-subject.ts'
+import { encodeSignatureAlgorithm } from '../../../../packages/identity/src/certificate/algorithms.ts'
+import {
+  BOOLEAN,
+  explicit,
+  implicit,
+  OCTET_STRING,
+  SET,
+  UTF8_STRING,
+} from '../../../../packages/identity/src/der/tags.ts'
 import {
   encodeElement,
   encodeOid,
   encodeSequence,
   encodeSigned,
   encodeUnsigned,
-} from '../../../packages/identity/src/der/writer.ts'
-import { encodeCommonName } from '../../../packages/identity/src/node/blocks/request-subject.ts'
-import { collectWarnings } from '../../support/warnings.ts'
-import { noPeer } from './return-support.ts'
-import { memoryCa, newGrant } from './support.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
+import { noPeer } from '../../machine/return-support.ts'
+import { memoryCa, newGrant } from '../../machine/support.ts'
 
 const CODE = 'LEASTWISE_HOST_NAMES_DROPPED'
 const [EMAIL, DNS, IP] = [1, 2, 7]

@@ -1,9 +1,9 @@
-import { createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
-import { parseCertificate } from '@leastwise/identity/parts'
+import { createManualClock, memoryStore, openIdentity } from 'leastwise/identity/node'
+import { parseCertificate } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { until } from '../../support/until.ts'
-import { copyOf, HOUR_MS, restoreWarnings } from './return-support.ts'
-import { ask, closedAtEnd, memoryCa, newCsr, newGrant, renewingManager, testMachine } from './support.ts'
+import { until } from '../../../support/until.ts'
+import { copyOf, HOUR_MS, restoreWarnings } from '../../machine/return-support.ts'
+import { ask, closedAtEnd, memoryCa, newCsr, newGrant, renewingManager, testMachine } from '../../machine/support.ts'
 
 /** Returns what `peerOf` would give for this certificate. */
 function peerWith(grant: ReturnType<typeof newGrant>, pem: string): typeof grant {

@@ -1,10 +1,10 @@
-import { memoryStore, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { parseCertificate } from '@leastwise/identity/parts'
+import { memoryStore, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
+import { parseCertificate } from 'leastwise/identity/parts'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { localAuthority } from '../../../packages/identity/src/external/signing-authority.ts'
-import { manualClock } from '../../support/manual-clock.ts'
-import { testCluster } from '../../support/test-authority.ts'
-import { memoryCa, newCsr, newGrant } from './support.ts'
+import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { testCluster } from '../../../support/test-authority.ts'
+import { memoryCa, newCsr, newGrant } from '../../machine/support.ts'
 
 const DAY_MS = 86_400_000
 

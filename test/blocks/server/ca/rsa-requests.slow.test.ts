@@ -3,26 +3,34 @@ import { createHash, createPublicKey, generateKeyPairSync, sign, X509Certificate
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { join } from 'node:path'
-import { generateUnlockKey, memoryStore, openCa, openIdentity, systemVerifier } from '@leastwise/identity/node'
-import { IdentityError, openExternalAuthority, parseCsr } from '@leastwise/identity/parts'
+import { generateUnlockKey, memoryStore, openCa, openIdentity, systemVerifier } from 'leastwise/identity/node'
+import { IdentityError, openExternalAuthority, parseCsr } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certificate/algorithms.ts'
-import { explicit, PRINTABLE_STRING, SET } from '../../../packages/identity/src/der/tags.ts'
+import { readRequest } from '../../../../blocks/server/src/ca/read-request.ts'
+import { encodeSignatureAlgorithm } from '../../../../packages/identity/src/certificate/algorithms.ts'
+import { explicit, PRINTABLE_STRING, SET } from '../../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,
   encodeElement,
   encodeOid,
   encodeSequence,
   encodeUnsigned,
-} from '../../../packages/identity/src/der/writer.ts'
-import type { SignatureAlgorithm } from '../../../packages/identity/src/key-types.ts'
-import { readRequest } from '../../../packages/identity/src/node/blocks/ca/read-request.ts'
-import { tempDir } from '../../support/temp-dir.ts'
-import { askedOf, asking, fakeCa, fakeServer, goodAnswer, grantOf, URL_1 } from '../support/external-support.ts'
-import { ask, closedAtEnd, listen, newCsr, newGrant, serve, testCa, wrong } from './support.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
+import type { SignatureAlgorithm } from '../../../../packages/identity/src/key-types.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import {
+  askedOf,
+  asking,
+  fakeCa,
+  fakeServer,
+  goodAnswer,
+  grantOf,
+  URL_1,
+} from '../../external/support/external-support.ts'
+import { ask, closedAtEnd, listen, newCsr, newGrant, serve, testCa, wrong } from '../../machine/support.ts'
 
 const { accepted, unsupportedKey, unsupportedSignature } = JSON.parse(
-  readFileSync(join(import.meta.dirname, '../../vectors/identity/rsa-requests.json'), 'utf8'),
+  readFileSync(join(import.meta.dirname, '../../../vectors/identity/rsa-requests.json'), 'utf8'),
 ) as Record<'accepted' | 'unsupportedKey' | 'unsupportedSignature', Record<string, string>>
 
 const derOf = (pem: string): Buffer => Buffer.from(pem.replaceAll(/-----.*-----/g, ''), 'base64')
@@ -136,8 +144,8 @@ describe('openCa with rsa: true', () => {
       const resolved = []
       registerHooks({ resolve: (name, context, next) => (resolved.push(name), next(name, context)) })
       const loaded = () => resolved.some((name) => name.includes('@peculiar'))
-      const { createCsr } = await import('@leastwise/identity')
-      const { createNodeKey, openCa } = await import('@leastwise/identity/node')
+      const { createCsr } = await import('leastwise/identity')
+      const { createNodeKey, openCa } = await import('leastwise/identity/node')
       const [, without, directory, csr] = process.argv
       const grant = { nodeId: 'zzgzrbtkkntr2qw5vkdr57omt', role: 'worker' }
       await (await openCa({ directory: without })).sign(csr, grant).catch(() => {})

@@ -1,8 +1,8 @@
-import { createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+import { createManualClock, memoryStore, openIdentity } from 'leastwise/identity/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { until } from '../../support/until.ts'
-import { closedAtEnd, machineOptions, memoryCa, newGrant } from './support.ts'
+import { until } from '../../../support/until.ts'
+import { closedAtEnd, machineOptions, memoryCa, newGrant } from '../../machine/support.ts'
 
 /** Each result of `open` stands for one process on the store. */
 async function machine(shared = {}) {

@@ -1,8 +1,8 @@
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { DAY, HOUR } from './running-clock.ts'
-import { closedAtEnd, newCsr, newGrant } from './support.ts'
-import { certify, confirm, openLeakedCa, peerWith, renew } from './theft-support.ts'
+import { DAY, HOUR } from '../../machine/running-clock.ts'
+import { closedAtEnd, newCsr, newGrant } from '../../machine/support.ts'
+import { certify, confirm, openLeakedCa, peerWith, renew } from '../../machine/theft-support.ts'
 
 describe('the event identity-duplicated', () => {
   it('comes each time that a replaced certificate renews, also in ca.sign and after a promotion', async () => {

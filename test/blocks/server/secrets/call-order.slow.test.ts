@@ -1,12 +1,12 @@
 import { setImmediate } from 'node:timers/promises'
 import { errorCodeOf } from '@leastwise/base'
-import { memoryStore, openCa } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
-import { closedAtEnd } from '../../../identity/blocks/support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { addNode } from '../support.ts'
+import { closedAtEnd } from '../../machine/support.ts'
+import { addNode } from '../../worker/support.ts'
 
 const outcomes = async (...calls: readonly Promise<unknown>[]) =>
   (await Promise.allSettled(calls)).map((one) => (one.status === 'fulfilled' ? 'ok' : errorCodeOf(one.reason)))

@@ -1,6 +1,6 @@
-import { createCsr } from '@leastwise/identity'
-import { createNodeKey, generateUnlockKey, memoryStore, openCa } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
+import { createCsr } from 'leastwise/identity'
+import { createNodeKey, generateUnlockKey, memoryStore, openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { until } from '../../../support/until.ts'
 

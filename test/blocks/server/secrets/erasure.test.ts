@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs'
-import { createManualClock, openSecrets, type SecretsOptions } from '@leastwise/secrets/node'
+import { createManualClock, openSecrets, type SecretsOptions } from 'leastwise/secrets/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { newKey, spiedStore } from '../../../base/node/block-state/support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
 import sample from '../../../vectors/secrets/deferred-erasure.json' with { type: 'json' }
+import { newKey, spiedStore } from '../../storage/state/support.ts'
 
 const NOW = 1_800_000_000_000
 const SHARED = { unlockKey: newKey('A'), ca: { clusterId: 'c', node: async () => ({}), evictions: async () => '' } }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { openBesideMockCa } from '../mock-ca.ts'
+import { openBesideMockCa } from '../../worker/mock-ca.ts'
 
 it.each(['payload', 'data', 'spec', 'command', 'env'])(
   'grant with %s is refused, and quotes no value',

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { decodeAnswer } from '../../../../packages/secrets/src/node/protocol/answer.ts'
-import { openBesideMockCa } from '../mock-ca.ts'
+import { decodeAnswer } from '../../../../packages/secrets/src/wire/answer.ts'
+import { openBesideMockCa } from '../../worker/mock-ca.ts'
 
 /** The node `a` has the task `service`, and has got its first set. */
 async function setUp() {

@@ -1,6 +1,6 @@
-import { generateUnlockKey, memoryStore, openSecrets, type Store } from '@leastwise/secrets/node'
+import { generateUnlockKey, memoryStore, openSecrets, type Store } from 'leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
-import { closedAtEnd } from '../../../identity/blocks/support.ts'
+import { closedAtEnd } from '../../machine/support.ts'
 
 /** Two servers with one store. A grant of the first has timed out, and reaches the store at `arrive`. */
 async function timeOutGrant() {

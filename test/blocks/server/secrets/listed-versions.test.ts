@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { openBesideMockCa } from '../mock-ca.ts'
+import { openBesideMockCa } from '../../worker/mock-ca.ts'
 
 describe('the version in secrets.list', () => {
   it('is that of the events changed and secrets-received, also at a server that has had neither', async () => {

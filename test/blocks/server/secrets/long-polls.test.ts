@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { openBesideMockCa } from '../mock-ca.ts'
+import { openBesideMockCa } from '../../worker/mock-ca.ts'
 
 const FLEET = Array.from({ length: 100 }, (_, at) => `n${at}`)
 

@@ -1,16 +1,16 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openCa } from '@leastwise/identity/node'
-import { createManualClock, memoryStore, openSecrets, type Store } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { openCa } from 'leastwise/identity/node'
+import { createManualClock, memoryStore, openSecrets, type Store } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { closedAtEnd } from '../../../identity/blocks/support.ts'
 import { requires } from '../../../support/probes.ts'
 import { mountSmallDisk } from '../../../support/small-disk.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testStore } from '../../../support/test-store.ts'
 import { until } from '../../../support/until.ts'
-import { addNode, openCluster, readAnswer } from '../support.ts'
+import { closedAtEnd } from '../../machine/support.ts'
+import { addNode, openCluster, readAnswer } from '../../worker/support.ts'
 
 const LARGE = 'x'.repeat(20_000)
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { openBesideMockCa } from '../mock-ca.ts'
+import { openBesideMockCa } from '../../worker/mock-ca.ts'
 
 it('a node that is evicted during its poll gets no value that was put after the eviction', async () => {
   const { ca, evict, open, grant, poll } = await openBesideMockCa({ isEvicted: () => false })

@@ -1,7 +1,7 @@
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
 import { describe, expect, it, vi } from 'vitest'
-import { openBesideMockCa } from '../mock-ca.ts'
+import { openBesideMockCa } from '../../worker/mock-ca.ts'
 
 /** Opens secrets with the task `job` on the expired node `dead`. The test runs their periodic check itself. */
 async function setUp() {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { openBesideMockCa } from '../mock-ca.ts'
-import { readAnswer } from '../support.ts'
+import { openBesideMockCa } from '../../worker/mock-ca.ts'
+import { readAnswer } from '../../worker/support.ts'
 
 it.each(['assignments', 'read'] as const)(
   'secrets.%s gives an evicted node no later value, although the read of the secrets is slow',

@@ -1,7 +1,7 @@
-import { memoryStore } from '@leastwise/identity/node'
-import { generateUnlockKey, openSecrets } from '@leastwise/secrets/node'
+import { memoryStore } from 'leastwise/identity/node'
+import { generateUnlockKey, openSecrets } from 'leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
-import { addNode, openCluster } from '../support.ts'
+import { addNode, openCluster } from '../../worker/support.ts'
 
 describe('secrets.read', () => {
   it("gives a node of the secret's zone a copy of the current value, and stores nothing", async () => {

@@ -1,10 +1,10 @@
-import { LIST_WATCH, type ListWatch } from '@leastwise/base/node'
+import { LIST_WATCH, type ListWatch } from '@leastwise/server/protocol/list-watch.ts'
 import { expect, it, vi } from 'vitest'
-import { openSecrets } from '../../../../packages/secrets/src/node/server/open-secrets.ts'
-import { newKey } from '../../../base/node/block-state/support.ts'
+import { openSecrets } from '../../../../blocks/server/src/open-secrets.ts'
 import { testStore } from '../../../support/test-store.ts'
 import { until } from '../../../support/until.ts'
-import { mockListWatch } from '../mock-links.ts'
+import { newKey } from '../../storage/state/support.ts'
+import { mockListWatch } from '../../worker/mock-links.ts'
 
 /** Opens secrets beside a mock of a CA that lists each node, so that `list` shows all stored grants. */
 async function setUp(nodes: number, tasks: number) {

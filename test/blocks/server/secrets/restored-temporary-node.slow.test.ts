@@ -1,14 +1,14 @@
 // The backup of the CA has only an expired certificate of a worker, which has renewed since.
 import { once } from 'node:events'
 import { cpSync } from 'node:fs'
-import { createManualClock, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { openSecrets, receiveSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { createManualClock, memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { call, watchWarnings } from '../../../identity/blocks/protocol/support.ts'
-import { closedAtEnd, listen, newGrant, testCa } from '../../../identity/blocks/support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
+import { call, watchWarnings } from '../../machine/protocol/support.ts'
+import { closedAtEnd, listen, newGrant, testCa } from '../../machine/support.ts'
 
 const HOUR_MS = 3_600_000
 const SETTINGS = { lifetimeMs: HOUR_MS, temporary: { zones: ['ci'] } }

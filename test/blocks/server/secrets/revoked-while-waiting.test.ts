@@ -1,8 +1,8 @@
-import { memoryStore, openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { memoryStore, openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
-import { openBesideMockCa } from '../mock-ca.ts'
-import { readAnswer } from '../support.ts'
+import { openBesideMockCa } from '../../worker/mock-ca.ts'
+import { readAnswer } from '../../worker/support.ts'
 
 const PEER = { nodeId: 'pay-1', clusterId: 'c' }
 type Scene = Awaited<ReturnType<typeof openBesideMockCa>>

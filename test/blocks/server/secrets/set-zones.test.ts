@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { openBesideMockCa } from '../mock-ca.ts'
+import { openBesideMockCa } from '../../worker/mock-ca.ts'
 
 describe('secrets.setZones', () => {
   it('takes a secret from a zone, and restarts no task of another zone', async () => {

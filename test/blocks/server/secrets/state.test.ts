@@ -1,6 +1,6 @@
-import { listSecrets } from '@leastwise/secrets'
+import { listSecrets } from 'leastwise/secrets'
 import { expect, it } from 'vitest'
-import { snapshotOfSecrets } from '../../../../packages/secrets/src/node/server/secrets-snapshot.ts'
+import { snapshotOfSecrets } from '../../../../blocks/server/src/secrets/secrets-snapshot.ts'
 import {
   decideSecrets,
   decideZones,
@@ -8,7 +8,7 @@ import {
   INITIAL_SECRETS,
   type SecretsState,
   type StoredEvent,
-} from '../../../../packages/secrets/src/node/server/secrets-state.ts'
+} from '../../../../blocks/server/src/secrets/secrets-state.ts'
 
 const eventsOf = (state: SecretsState) => JSON.parse(`[${[...snapshotOfSecrets(state)].join()}]`) as StoredEvent[]
 

@@ -1,13 +1,14 @@
 // The attacker is external, has one join token, and wants certificates for more keys than the token has uses.
-import { createNodeKey } from '@leastwise/identity/node'
-import { memoryStore, openJoinTokens } from '@leastwise/tokens/node'
+
 import * as fc from 'fast-check'
+import { createNodeKey } from 'leastwise/identity/node'
+import { memoryStore, openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { UTF8_STRING } from '../../packages/identity/src/der/tags.ts'
-import { encodeCommonName } from '../../packages/identity/src/node/blocks/request-subject.ts'
-import { type Csr, signCsr } from '../../packages/identity/src/request/csr.ts'
-import { readRequest } from '../../packages/tokens/src/node/read-request.ts'
-import { closedAtEnd, memoryCa, newGrant } from '../identity/blocks/support.ts'
+import { encodeCommonName } from '../../../../blocks/server/src/protocol/request-subject.ts'
+import { readRequest } from '../../../../blocks/server/src/tokens/read-request.ts'
+import { UTF8_STRING } from '../../../../packages/identity/src/der/tags.ts'
+import { type Csr, signCsr } from '../../../../packages/identity/src/request/csr.ts'
+import { closedAtEnd, memoryCa, newGrant } from '../../machine/support.ts'
 
 const claimAt = (at: number): string => `returns ${'a'.repeat(25)} ${at} ;`
 const KEYS = Array.from({ length: 5 }, () => createNodeKey())

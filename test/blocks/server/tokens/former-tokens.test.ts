@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rootCertificates } from 'node:tls'
-import { createManualClock, openJoinTokens } from '@leastwise/tokens/node'
+import { createManualClock, openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { tempDir } from '../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
-const readSample = (path: string): Buffer => readFileSync(new URL(`../vectors/identity/${path}`, import.meta.url))
+const readSample = (path: string): Buffer => readFileSync(new URL(`../../../vectors/identity/${path}`, import.meta.url))
 
 it('a stored token without the hash of its roots works once an outdated trust bundle is corrected', async () => {
   const { now, token, trustBundle, unlockKey } = JSON.parse(readSample('blocks-1.json').toString()) as Record<

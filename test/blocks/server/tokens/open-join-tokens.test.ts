@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { generateUnlockKey, type JoinTokensOptions, openJoinTokens, systemDigest } from '@leastwise/tokens/node'
-import { parseJoinToken, parseUnlockKey, verifyTrustBundle } from '@leastwise/tokens/parts'
+import { generateUnlockKey, type JoinTokensOptions, openJoinTokens, systemDigest } from 'leastwise/tokens/node'
+import { parseJoinToken, parseUnlockKey, verifyTrustBundle } from 'leastwise/tokens/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { manualClock } from '../support/manual-clock.ts'
-import { tempDir } from '../support/temp-dir.ts'
-import { testCluster } from '../support/test-authority.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 
 const wrong = (value: unknown): never => value as never
 const HOUR_MS = 3_600_000
@@ -52,7 +52,7 @@ describe('openJoinTokens', () => {
   })
 
   it('reads the trust bundles of the tokens in the stored sample', async () => {
-    const sample = readFileSync(join(import.meta.dirname, '../vectors/tokens/bundle-hashes.json'), 'utf8')
+    const sample = readFileSync(join(import.meta.dirname, '../../../vectors/tokens/bundle-hashes.json'), 'utf8')
     const { state, ...options } = JSON.parse(sample) as Record<'state' | 'trustBundle' | 'unlockKey', string>
     const statesFor = async (roots: string) => {
       const directory = tempDir()

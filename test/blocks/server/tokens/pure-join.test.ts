@@ -1,8 +1,8 @@
 import { rootCertificates } from 'node:tls'
-import { mintJoinToken, redeemJoinToken, type TokenEvent, type TokenRegistry, tokenRegistry } from '@leastwise/tokens'
-import { type JoinTokenOptions, systemDigest, systemRandom } from '@leastwise/tokens/node'
+import { mintJoinToken, redeemJoinToken, type TokenEvent, type TokenRegistry, tokenRegistry } from 'leastwise/tokens'
+import { type JoinTokenOptions, systemDigest, systemRandom } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../support/seeded-random.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 
 const [ROOT, NEXT_ROOT] = rootCertificates as [string, string]
 const HOUR_MS = 3_600_000

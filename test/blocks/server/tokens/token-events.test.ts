@@ -1,7 +1,7 @@
-import { createManualClock } from '@leastwise/identity/node'
-import { type BlockEvent, memoryStore, openJoinTokens } from '@leastwise/tokens/node'
+import { createManualClock } from 'leastwise/identity/node'
+import { type BlockEvent, memoryStore, openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { closedAtEnd, memoryCa } from '../identity/blocks/support.ts'
+import { closedAtEnd, memoryCa } from '../../machine/support.ts'
 
 const DAY_MS = 86_400_000
 

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { BlockEvent } from '@leastwise/base/node'
+import type { BlockEvent } from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createEmit } from '../../../../packages/base/src/node/block/emit-events.ts'
+import { createEmit } from '../../../../blocks/storage/src/block/emit-events.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
 
 function open(listener?: () => unknown) {

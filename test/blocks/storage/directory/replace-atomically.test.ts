@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { replaceAtomically } from '@leastwise/base/node'
+import { replaceAtomically } from '@leastwise/base/node/replace-atomically.ts'
 import { expect, it } from 'vitest'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'

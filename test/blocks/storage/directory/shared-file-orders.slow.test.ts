@@ -2,11 +2,8 @@
 // a killed writer, so the rules are checked after each step.
 import { basename } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { busyFileWriter } from '../../../../packages/base/src/node/directory/replace-busy-file.ts'
-import {
-  replaceSharedFile,
-  type SharedFileSteps,
-} from '../../../../packages/base/src/node/directory/replace-shared-file.ts'
+import { busyFileWriter } from '../../../../blocks/storage/src/directory/replace-busy-file.ts'
+import { replaceSharedFile, type SharedFileSteps } from '../../../../packages/base/src/node/replace-shared-file.ts'
 
 const [NAME, FIRST_CONTENT] = ['keys', 'first']
 

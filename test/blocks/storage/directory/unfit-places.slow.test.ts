@@ -1,8 +1,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
-import { describeUnfitPlace } from '@leastwise/base/node'
-import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { moveBlocks, sqliteStore } from '@leastwise/identity/node/stores/internal'
-import { clearWrapper, createBackup, unlockKeyWrapper } from '@leastwise/raftlog'
+import { describeUnfitPlace } from '@leastwise/storage/directory/replaced-places.ts'
+import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { clearWrapper, createBackup, unlockKeyWrapper } from 'leastwise/raftlog'
 import {
   createLog,
   fileKeyStore,
@@ -11,15 +10,16 @@ import {
   openRaftStorage,
   restoreLog,
   systemRandom,
-} from '@leastwise/raftlog/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
-import { createPublisher, openPublisher, openWorkCheck } from '@leastwise/trust/node'
+} from 'leastwise/raftlog/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { moveBlocks, sqliteStore } from 'leastwise/stores'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
+import { createPublisher, openPublisher, openWorkCheck } from 'leastwise/trust/node'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { closedAtEnd } from '../../../identity/blocks/support.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
+import { closedAtEnd } from '../../machine/support.ts'
 
 beforeEach(() => {
   const before = process.cwd()

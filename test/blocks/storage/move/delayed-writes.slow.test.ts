@@ -1,8 +1,8 @@
-import { openCa, type Store } from '@leastwise/identity/node'
-import { moveBlocks } from '@leastwise/identity/node/stores/internal'
+import { openCa, type Store } from 'leastwise/identity/node'
+import { moveBlocks } from 'leastwise/stores'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { newGrant } from '../../../identity/blocks/support.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
+import { newGrant } from '../../machine/support.ts'
 import {
   beforeAppend,
   contentAt,

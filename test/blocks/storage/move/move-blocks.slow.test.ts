@@ -1,14 +1,14 @@
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { IdentityError } from '@leastwise/identity'
-import { openCa } from '@leastwise/identity/node'
-import { moveBlocks } from '@leastwise/identity/node/stores/internal'
-import { openSecrets } from '@leastwise/secrets/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+import { IdentityError } from 'leastwise/identity'
+import { openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { moveBlocks } from 'leastwise/stores'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { wrong } from '../../../identity/blocks/support.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
-import { newKey } from '../block-state/support.ts'
+import { wrong } from '../../machine/support.ts'
+import { newKey } from '../state/support.ts'
 import {
   bytesAt,
   contentAt,

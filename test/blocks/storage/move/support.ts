@@ -1,12 +1,12 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { memoryStore, openCa, type Store } from '@leastwise/identity/node'
-import { type MoveBlocksOptions, moveBlocks } from '@leastwise/identity/node/stores/internal'
-import { openSecrets } from '@leastwise/secrets/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
-import { newCsr } from '../../../identity/blocks/support.ts'
+import { memoryStore, openCa, type Store } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { type MoveBlocksOptions, moveBlocks } from 'leastwise/stores'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { newKey } from '../block-state/support.ts'
+import { newCsr } from '../../machine/support.ts'
+import { newKey } from '../state/support.ts'
 
 export type Storage = MoveBlocksOptions['from']
 export type Server = Awaited<ReturnType<typeof openServer>>

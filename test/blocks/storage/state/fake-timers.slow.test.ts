@@ -6,7 +6,7 @@ it('a CA writes for two seconds, with snapshots and rests, under fake timers tha
   const program = `const [timers, never] = [require('node:timers/promises'), () => new Promise(() => {})]
     const alive = setInterval(() => {}, 1000)
     timers.setImmediate = timers.setTimeout = never
-    import('@leastwise/identity/node').then(async ({ memoryStore, openCa }) => {
+    import('leastwise/identity/node').then(async ({ memoryStore, openCa }) => {
       const [ca, end] = [await openCa({ store: memoryStore() }), performance.now() + 2000]
       const evict = (at) => ca.evict(String(at).padStart(25, 'a'))
       await Promise.all(Array.from({ length: 3000 }, (_, at) => evict(at)))

@@ -1,11 +1,11 @@
 import { readdirSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { type BlockEvent, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { openJournal } from '@leastwise/raftlog/node'
+import { type BlockEvent, memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { openJournal } from 'leastwise/raftlog/node'
 import { describe, expect, it, vi } from 'vitest'
-import { closedAtEnd } from '../../../identity/blocks/support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
+import { closedAtEnd } from '../../machine/support.ts'
 import { newKey, openTable, spiedStore } from './support.ts'
 
 const [FORMER, NEXT] = [newKey('A'), newKey('B')]

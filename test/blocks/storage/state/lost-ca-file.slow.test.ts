@@ -1,7 +1,7 @@
 import { readdirSync, renameSync, rmSync } from 'node:fs'
-import { generateUnlockKey, memoryStore, openCa } from '@leastwise/identity/node'
-import { moveBlocks } from '@leastwise/identity/node/stores/internal'
-import { openSecrets } from '@leastwise/secrets/node'
+import { generateUnlockKey, memoryStore, openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { moveBlocks } from 'leastwise/stores'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
 

@@ -1,8 +1,8 @@
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { openBox, sealBox, sealList } from '../../../../packages/base/src/node/block/aes-box.ts'
-import { sealKeyFile } from '../../../../packages/identity/src/node/keys/key-file-codec.ts'
+import { sealKeyFile } from '../../../../blocks/mtls/src/key-file/key-file-codec.ts'
+import { openBox, sealBox, sealList } from '../../../../blocks/storage/src/block/aes-box.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 
 const KEY = new Uint8Array(32).fill(1)

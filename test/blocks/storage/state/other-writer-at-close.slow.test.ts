@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { openCa } from '@leastwise/identity/node'
+import { openCa } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'

@@ -3,10 +3,10 @@
 import { readFileSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
-import { openBlock } from '../../../../packages/base/src/node/block/open-block.ts'
-import { parseRecord } from '../../../../packages/base/src/node/block-state/parse-record.ts'
-import { PART_BYTES } from '../../../../packages/base/src/node/block-state/part-format.ts'
-import { openRecord, tagOfTrimmed } from '../../../../packages/base/src/node/block-state/store-records.ts'
+import { openBlock } from '../../../../blocks/storage/src/block/open-block.ts'
+import { parseRecord } from '../../../../blocks/storage/src/state/parse-record.ts'
+import { PART_BYTES } from '../../../../blocks/storage/src/state/part-format.ts'
+import { openRecord, tagOfTrimmed } from '../../../../blocks/storage/src/state/store-records.ts'
 import { IN_PARTS, openTable, spiedStore, type Table } from './support.ts'
 
 const addOne = ({ sum = '0' }: Table) => [['sum', String(Number(sum) + 1)] as const]

@@ -1,6 +1,6 @@
 import { copyFileSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
-import * as replacing from '../../../../packages/base/src/node/directory/replace-atomically.ts'
+import * as replacing from '../../../../packages/base/src/node/replace-atomically.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { openTable } from './support.ts'
 

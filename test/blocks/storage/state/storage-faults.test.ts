@@ -1,17 +1,17 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSerialQueue } from '@leastwise/base'
-import { IdentityError } from '@leastwise/identity'
+import { IdentityError } from 'leastwise/identity'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { type Block, openBlock } from '../../../../packages/base/src/node/block/open-block.ts'
-import { callStore } from '../../../../packages/base/src/node/block-state/call-store.ts'
+import { type Block, openBlock } from '../../../../blocks/storage/src/block/open-block.ts'
+import { callStore } from '../../../../blocks/storage/src/state/call-store.ts'
 import {
   openRecord,
   type Position,
   sealEvents,
   sealSnapshot,
-} from '../../../../packages/base/src/node/block-state/store-records.ts'
-import type { Store } from '../../../../packages/base/src/node/stores/store.ts'
+} from '../../../../blocks/storage/src/state/store-records.ts'
+import type { Store } from '../../../../blocks/storage/src/stores/store.ts'
 import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'

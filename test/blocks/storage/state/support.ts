@@ -1,8 +1,8 @@
 import { onTestFinished, vi } from 'vitest'
-import { type BlockOptions, openBlock, type WithStorage } from '../../../../packages/base/src/node/block/open-block.ts'
-import { openBlockState } from '../../../../packages/base/src/node/block-state/block-state.ts'
-import type { StateRules } from '../../../../packages/base/src/node/block-state/state-types.ts'
-import type { Store } from '../../../../packages/base/src/node/stores/store.ts'
+import { type BlockOptions, openBlock, type WithStorage } from '../../../../blocks/storage/src/block/open-block.ts'
+import { openBlockState } from '../../../../blocks/storage/src/state/block-state.ts'
+import type { StateRules } from '../../../../blocks/storage/src/state/state-types.ts'
+import type { Store } from '../../../../blocks/storage/src/stores/store.ts'
 import { testStore } from '../../../support/test-store.ts'
 
 class Refusal extends Error {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { ALWAYS_IN_PARTS, encodePart } from '../../../../packages/base/src/node/block-state/part-format.ts'
-import { type PartedStore, storeInParts } from '../../../../packages/base/src/node/block-state/record-parts.ts'
-import type { StoredRecord } from '../../../../packages/base/src/node/stores/store.ts'
+import { ALWAYS_IN_PARTS, encodePart } from '../../../../blocks/storage/src/state/part-format.ts'
+import { type PartedStore, storeInParts } from '../../../../blocks/storage/src/state/record-parts.ts'
+import type { StoredRecord } from '../../../../blocks/storage/src/stores/store.ts'
 
 /** Returns a part. The attempt's id repeats the hexadecimal digit `attempt`. */
 function part(recordIndex: number, attempt: string, partNumber: number, partCount: number, text: string): Uint8Array {

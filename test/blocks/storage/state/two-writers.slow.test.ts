@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
-import type { Store } from '../../../../packages/base/src/node/stores/store.ts'
+import type { Store } from '../../../../blocks/storage/src/stores/store.ts'
 import { catchWarnings, IN_PARTS, newKey, openTable, spiedStore } from './support.ts'
 
 /** A call takes one turn of the event loop, and a write one more for each kilobyte. */

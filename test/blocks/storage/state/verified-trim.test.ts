@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { withVerifiedTrim } from '../../../../packages/base/src/node/block-state/verified-trim.ts'
-import { checkStore } from '../../../../packages/base/src/node/stores/check-store.ts'
-import type { Store } from '../../../../packages/base/src/node/stores/store.ts'
+import { withVerifiedTrim } from '../../../../blocks/storage/src/state/verified-trim.ts'
+import { checkStore } from '../../../../blocks/storage/src/stores/check-store.ts'
+import type { Store } from '../../../../blocks/storage/src/stores/store.ts'
 import { DAMAGES, damagingStore } from '../../../support/damaging-store.ts'
 import { catchWarnings, IN_PARTS, newKey, openTable, spiedStore } from './support.ts'
 

@@ -1,17 +1,17 @@
 import { describe, expect, it, vi } from 'vitest'
-import { isStoreFull } from '../../../../packages/base/src/node/../errors/failure-reason.ts'
+import { isStoreFull } from '../../../../blocks/storage/src/stores/failure-reason.ts'
 import {
   mysqlStore,
   postgresStore,
   redisStore,
   sqliteStore,
-} from '../../../../packages/base/src/node/stores/ready-stores.ts'
-import type { Store } from '../../../../packages/base/src/node/stores/store.ts'
+} from '../../../../blocks/storage/src/stores/ready-stores.ts'
+import type { Store } from '../../../../blocks/storage/src/stores/store.ts'
 import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { mountSmallDisk } from '../../../support/small-disk.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { openTable } from '../block-state/support.ts'
+import { openTable } from '../state/support.ts'
 
 const RECORD = Uint8Array.of(0, 255)
 const failsAsFull = async (store: Store): Promise<unknown> =>

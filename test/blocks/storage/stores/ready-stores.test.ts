@@ -1,14 +1,14 @@
 import { execFileSync } from 'node:child_process'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import {
   mongoStore,
   mysqlStore,
   postgresStore,
   redisStore,
   sqliteStore,
-  storeTables,
-} from '../../../../packages/base/src/node/index.ts'
+} from '@leastwise/storage/stores/ready-stores.ts'
+import { storeTables } from '@leastwise/storage/stores/store-tables.ts'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { collectWarnings } from '../../../support/warnings.ts'
 
 const RECORD = Uint8Array.of(1, 2, 3)
@@ -205,7 +205,7 @@ it("sqliteStore follows a host's adapter to its next database", async () => {
 it('sqliteStore works under fake timers that were there before its import', () => {
   const program = `const never = () => new Promise(() => {})
     globalThis.setImmediate = require('node:timers').setImmediate = require('node:timers/promises').setImmediate = never
-    import('@leastwise/identity/node').then(({ sqliteStore }) => sqliteStore({ query: () => [] }).read('a', 0)).then(console.log)`
+    import('leastwise/identity/node').then(({ sqliteStore }) => sqliteStore({ query: () => [] }).read('a', 0)).then(console.log)`
   expect(execFileSync(process.execPath, ['-e', program], { encoding: 'utf8' })).toBe('[]\n')
 })
 

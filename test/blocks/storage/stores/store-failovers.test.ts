@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
-import { mongoStore, redisStore } from '../../../../packages/base/src/node/stores/ready-stores.ts'
+import { mongoStore, redisStore } from '../../../../blocks/storage/src/stores/ready-stores.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
 
 const record = Uint8Array.of(1)

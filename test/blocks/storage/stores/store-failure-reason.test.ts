@@ -1,4 +1,4 @@
-import { reasonOfStoreFailure } from '@leastwise/base/node'
+import { reasonOfStoreFailure } from '@leastwise/storage/stores/failure-reason.ts'
 import { expect, it } from 'vitest'
 
 const coded = (message: string, code: string): Error => Object.assign(new Error(message), { code })

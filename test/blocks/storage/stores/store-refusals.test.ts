@@ -1,8 +1,8 @@
 import { join } from 'node:path'
-import { mongoStore, mysqlStore, postgresStore, sqliteStore } from '@leastwise/base/node'
+import { mongoStore, mysqlStore, postgresStore, sqliteStore } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
-import { withoutPileUp } from '../../../../packages/base/src/node/stores/sql-retries.ts'
-import { query } from '../../../../packages/base/src/node/stores/sql-statements.ts'
+import { withoutPileUp } from '../../../../blocks/storage/src/stores/sql-retries.ts'
+import { query } from '../../../../blocks/storage/src/stores/sql-statements.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
 

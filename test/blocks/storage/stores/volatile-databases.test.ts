@@ -1,4 +1,4 @@
-import { mysqlStore, postgresStore, redisStore } from '@leastwise/base/node'
+import { mysqlStore, postgresStore, redisStore } from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { collectWarnings } from '../../../support/warnings.ts'
 

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
-import { describeIsolationRemedy } from '../../../../packages/secrets/src/node/isolation/isolation-remedy.ts'
+import { describeIsolationRemedy } from '../../../../blocks/worker/src/isolation/isolation-remedy.ts'
+import { failWith, mockFs } from '../../../packages/secrets/node/mock-fs.ts'
 import { requires } from '../../../support/probes.ts'
-import { failWith, mockFs } from '../mock-fs.ts'
 
 const APPARMOR = { '/proc/sys/kernel/apparmor_restrict_unprivileged_userns': '1\n' }
 const FILTERED = { '/proc/self/status': 'Name:\tnode\nSeccomp:\t2\nSeccomp_filters:\t1\n' }

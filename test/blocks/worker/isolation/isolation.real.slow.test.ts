@@ -11,7 +11,7 @@ import {
   probeIsolation,
   startTask,
   type TmpfsMount,
-} from '@leastwise/secrets/node/parts'
+} from 'leastwise/secrets/node/parts'
 import {
   deliver,
   type GrantReference,
@@ -19,13 +19,13 @@ import {
   Secret,
   type SecretReader,
   withdraw,
-} from '@leastwise/secrets/parts'
+} from 'leastwise/secrets/parts'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { openTmpfsMount } from '../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
+import { bytesOf } from '../../../packages/secrets/catalogue/catalogue-driver.ts'
+import { freshRootUntil, isRoot } from '../../../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../support/probes.ts'
-import { bytesOf } from '../../catalogue/catalogue-driver.ts'
 import { asOrdinaryUser, canDropUser } from '../as-ordinary-user.ts'
-import { freshRootUntil, isRoot } from '../tmpfs-root.ts'
 
 const { signal } = new AbortController()
 const reader: SecretReader = { read: async (id) => Secret.copyOf(bytesOf(`value of ${id}`)) }

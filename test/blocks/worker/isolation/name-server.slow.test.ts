@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { closedViewScript } from '../../../../packages/secrets/src/node/isolation/closed-view-script.ts'
+import { closedViewScript } from '../../../../blocks/worker/src/isolation/closed-view-script.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 

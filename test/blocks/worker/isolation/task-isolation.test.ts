@@ -3,10 +3,10 @@ import {
   type IsolationCapabilities,
   type IsolationRequest,
   planIsolation,
-} from '@leastwise/secrets/node/parts'
+} from 'leastwise/secrets/node/parts'
 import { describe, expect, it } from 'vitest'
-import { SECRETS_DIR_VARIABLE } from '../../../../packages/secrets/src/node/isolation/isolation-request.ts'
-import { TASK_USER_RANGE } from '../../../../packages/secrets/src/node/isolation/task-user.ts'
+import { SECRETS_DIR_VARIABLE } from '../../../../blocks/worker/src/isolation/isolation-request.ts'
+import { TASK_USER_RANGE } from '../../../../blocks/worker/src/isolation/task-user.ts'
 import { requires } from '../../../support/probes.ts'
 
 const programs = { unshare: '/usr/bin/unshare', setpriv: '/usr/bin/setpriv', mount: '/usr/bin/mount', sh: '/bin/sh' }

@@ -1,10 +1,10 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { wipeAbandonedRoots, wipeOtherRoots } from '../../../../packages/secrets/src/node/tmpfs/abandoned-roots.ts'
+import { wipeAbandonedRoots, wipeOtherRoots } from '../../../../blocks/worker/src/placing/abandoned-roots.ts'
+import { hideOtherRoots, mockFs } from '../../../packages/secrets/node/mock-fs.ts'
+import { freshRoot } from '../../../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../support/probes.ts'
-import { hideOtherRoots, mockFs } from '../mock-fs.ts'
-import { freshRoot } from '../tmpfs-root.ts'
 
 describe('the sweep for the secrets of dead workers', requires('tmpfs'), () => {
   let [parent, root] = ['', '']

@@ -11,12 +11,12 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { dangerouslyWriteSecretsToDisk, placeSecrets } from '@leastwise/secrets/node'
+import { dangerouslyWriteSecretsToDisk, placeSecrets } from 'leastwise/secrets/node'
 import { describe, expect, it, vi } from 'vitest'
+import { failWith, imitate, mockFs } from '../../../packages/secrets/node/mock-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
-import { failWith, imitate, mockFs } from '../mock-fs.ts'
 import { fileOf, openLinkedPair, startReceiver } from '../support.ts'
 
 const ON_DISK = { [dangerouslyWriteSecretsToDisk]: true }

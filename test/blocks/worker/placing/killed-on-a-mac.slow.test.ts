@@ -4,7 +4,7 @@ import { killHost } from './mac-host.ts'
 
 it('a worker on a Mac warns once, and leaves no file or program when it is killed', requires('POSIX'), async () => {
   const stderr = await killHost(`
-    const { generateUnlockKey, memoryStore, openCa, openIdentity } = await import('@leastwise/identity/node')
+    const { generateUnlockKey, memoryStore, openCa, openIdentity } = await import('leastwise/identity/node')
     await (await placeSecrets({ db: 'first' }, onDisk)).close()
     const shared = { store: memoryStore(), unlockKey: generateUnlockKey() }
     const ca = await openCa(shared)

@@ -16,7 +16,7 @@ const AS_MAC = `import fs from 'node:fs'
     fs[name] = (path, ...rest) => call(/^.(proc|dev.shm|run.user)|setpriv$/.test(path) ? '/absent' : path, ...rest)
   }
   syncBuiltinESMExports()
-  const { dangerouslyWriteSecretsToDisk, openSecrets, placeSecrets, receiveSecrets } = await import('@leastwise/secrets/node')
+  const { dangerouslyWriteSecretsToDisk, openSecrets, placeSecrets, receiveSecrets } = await import('leastwise/secrets/node')
   const onDisk = { [dangerouslyWriteSecretsToDisk]: true }
   const show = 'cat "$LEASTWISE_SECRETS_DIR/db"'`
 

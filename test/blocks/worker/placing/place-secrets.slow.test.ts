@@ -16,12 +16,12 @@ import {
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
-import { Secret } from '@leastwise/secrets'
-import { placeSecrets } from '@leastwise/secrets/node'
+import { Secret } from 'leastwise/secrets'
+import { placeSecrets } from 'leastwise/secrets/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { freshRoot } from '../../../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { freshRoot } from '../tmpfs-root.ts'
 
 const TMPFS_MAGIC = 0x01021994
 const BUILT = pathToFileURL(`${import.meta.dirname}/../../../../packages/secrets/dist/node/index.js`).href

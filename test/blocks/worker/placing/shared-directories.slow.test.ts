@@ -1,10 +1,10 @@
 import { chmodSync, chownSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { freshRoot } from '../../../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { asOrdinaryUser, canDropUser } from '../as-ordinary-user.ts'
-import { freshRoot } from '../tmpfs-root.ts'
 
 const NOBODY = 65534
 

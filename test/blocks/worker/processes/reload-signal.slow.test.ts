@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { flatten, programsOf, type TaskProcess } from '../../../../packages/secrets/src/node/processes/process-tree.ts'
-import { createReload, tellPrograms } from '../../../../packages/secrets/src/node/processes/reload-signal.ts'
-import { systemProcesses } from '../../../../packages/secrets/src/node/processes/task-processes.ts'
+import { flatten, programsOf, type TaskProcess } from '../../../../blocks/worker/src/processes/process-tree.ts'
+import { createReload, tellPrograms } from '../../../../blocks/worker/src/processes/reload-signal.ts'
+import { systemProcesses } from '../../../../blocks/worker/src/processes/task-processes.ts'
 import { requires } from '../../../support/probes.ts'
 
 it.each(['trap reload HUP', 'trap "save; exit" HUP', 'trap : HUP TERM'])(

@@ -1,13 +1,13 @@
 import { spawnSync } from 'node:child_process'
-import { SecretsError } from '@leastwise/secrets'
-import { type IsolationPlan, probeIsolation, type TmpfsMount } from '@leastwise/secrets/node/parts'
+import { SecretsError } from 'leastwise/secrets'
+import { type IsolationPlan, probeIsolation, type TmpfsMount } from 'leastwise/secrets/node/parts'
 import { expect, it } from 'vitest'
-import { withoutInheritedRights } from '../../../../packages/secrets/src/node/isolation/inheritance.ts'
-import type { TaskProcess } from '../../../../packages/secrets/src/node/processes/process-tree.ts'
-import { isInBackground } from '../../../../packages/secrets/src/node/processes/shell-script.ts'
-import { findProgram } from '../../../../packages/secrets/src/node/system-programs.ts'
+import { withoutInheritedRights } from '../../../../blocks/worker/src/isolation/inheritance.ts'
+import type { TaskProcess } from '../../../../blocks/worker/src/processes/process-tree.ts'
+import { isInBackground } from '../../../../blocks/worker/src/processes/shell-script.ts'
+import { findProgram } from '../../../../blocks/worker/src/system/system-programs.ts'
+import { failWith, mockFs } from '../../../packages/secrets/node/mock-fs.ts'
 import { requires } from '../../../support/probes.ts'
-import { failWith, mockFs } from '../mock-fs.ts'
 
 const setpriv = findProgram('setpriv')
 

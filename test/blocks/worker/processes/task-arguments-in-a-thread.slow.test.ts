@@ -1,11 +1,11 @@
 import { text } from 'node:stream/consumers'
 import { expect, it, vi } from 'vitest'
-import { startTask } from '../../../../packages/secrets/src/node/processes/start-task.ts'
+import { startTask } from '../../../../blocks/worker/src/processes/start-task.ts'
 import { requires } from '../../../support/probes.ts'
 
 vi.mock(import('node:worker_threads'), async (original) => ({ ...(await original()), isMainThread: false }))
 // The `setpriv` of BusyBox gets no `--pdeathsig`, so that of the task is the first one.
-vi.mock(import('../../../../packages/secrets/src/node/system-programs.ts'), async (original) => ({
+vi.mock(import('../../../../blocks/worker/src/system/system-programs.ts'), async (original) => ({
   ...(await original()),
   lacksOption: () => true,
 }))

@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
-import { planIsolation, startTask } from '@leastwise/secrets/node/parts'
+import { planIsolation, startTask } from 'leastwise/secrets/node/parts'
 import { expect, it } from 'vitest'
+import { isRoot } from '../../../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../support/probes.ts'
-import { isRoot } from '../tmpfs-root.ts'
 
 /** Whether a process is running. A zombie does not count. */
 function isRunning(pid: number): boolean {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { drawTaskUser } from '../../../../packages/secrets/src/node/isolation/task-user.ts'
+import { drawTaskUser } from '../../../../blocks/worker/src/isolation/task-user.ts'
 import {
   endProcessesOf,
   type Processes,
   sendSignal,
   watchChildren,
-} from '../../../../packages/secrets/src/node/processes/task-processes.ts'
+} from '../../../../blocks/worker/src/processes/task-processes.ts'
 
 interface Fake {
   readonly uid: number

@@ -8,13 +8,13 @@ import {
   probeIsolation,
   startTask,
   type TmpfsMount,
-} from '@leastwise/secrets/node/parts'
-import { planDelivery } from '@leastwise/secrets/parts'
+} from 'leastwise/secrets/node/parts'
+import { planDelivery } from 'leastwise/secrets/parts'
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest'
-import { drawTaskUser } from '../../../../packages/secrets/src/node/isolation/task-user.ts'
+import { drawTaskUser } from '../../../../blocks/worker/src/isolation/task-user.ts'
 import { openTmpfsMount } from '../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
+import { freshRootUntil, isRoot } from '../../../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../support/probes.ts'
-import { freshRootUntil, isRoot } from '../tmpfs-root.ts'
 
 const { signal } = new AbortController()
 const PATIENT = { timeout: 30_000, interval: 20 }

@@ -7,10 +7,10 @@ import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect, onTestFinished } from 'vitest'
+import { freshRoot } from '../../../packages/secrets/node/tmpfs-root.ts'
 import type { Need } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
-import { freshRoot } from '../tmpfs-root.ts'
 
 interface Machine {
   readonly name: string

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { userEndCommand } from '../../../../packages/secrets/src/node/processes/user-end.ts'
+import { userEndCommand } from '../../../../blocks/worker/src/processes/user-end.ts'
 
 // These tests only inspect the command. If it ran for a wrong user, it would kill processes of this machine.
 describe('the command that kills all processes of a user', () => {

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { expect, it, onTestFinished } from 'vitest'
-import { launchScript } from '../../../../packages/secrets/src/node/isolation/isolation-script.ts'
+import { launchScript } from '../../../../blocks/worker/src/isolation/isolation-script.ts'
 import { requires } from '../../../support/probes.ts'
 
 /** Stands for the child of `unshare` that has missed its parent-death signal: it goes on after its host's end. */

@@ -1,7 +1,7 @@
-import { memoryStore } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
+import { memoryStore } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
-import { decodeAnswer } from '../../../../packages/secrets/src/node/protocol/answer.ts'
+import { decodeAnswer } from '../../../../packages/secrets/src/wire/answer.ts'
 import { until } from '../../../support/until.ts'
 import { addNode, openCluster, openWorkerIdentity, startReceiver } from '../support.ts'
 

@@ -1,13 +1,13 @@
 // A real worker and its server, over TLS on loopback. The worker's timers never fire, so each renewal here is one
 // between two polls.
-import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
-import { openSecrets } from '@leastwise/secrets/node'
-import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { closedAtEnd, listen } from '../../../identity/blocks/support.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { requires } from '../../../support/probes.ts'
 import { until } from '../../../support/until.ts'
+import { closedAtEnd, listen } from '../../machine/support.ts'
 import { linkOf, startReceiver } from '../support.ts'
 
 const MINUTE_MS = 60_000

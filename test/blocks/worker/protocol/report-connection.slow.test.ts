@@ -1,12 +1,12 @@
 import { once } from 'node:events'
 import { ClientRequest } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
-import { openJoinTokens } from '@leastwise/tokens/node'
+import { memoryStore, openIdentity } from 'leastwise/identity/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { closedAtEnd } from '../../../identity/blocks/support.ts'
 import { requires } from '../../../support/probes.ts'
 import { until } from '../../../support/until.ts'
+import { closedAtEnd } from '../../machine/support.ts'
 import { openCluster, startReceiver } from '../support.ts'
 
 it(

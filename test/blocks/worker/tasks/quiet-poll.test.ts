@@ -1,9 +1,9 @@
-import { OUTDATED } from '@leastwise/base/node'
+import { OUTDATED } from '@leastwise/storage/block/block-links.ts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createAnswerDeadline } from '../../../../packages/secrets/src/node/worker/answer-deadline.ts'
-import { beginQuietPoll } from '../../../../packages/secrets/src/node/worker/quiet-poll.ts'
-import { readIdentityLink } from '../../../../packages/secrets/src/node/worker/read-identity-link.ts'
-import type { WorkerTasks } from '../../../../packages/secrets/src/node/worker/worker-tasks.ts'
+import { createAnswerDeadline } from '../../../../blocks/worker/src/tasks/answer-deadline.ts'
+import { beginQuietPoll } from '../../../../blocks/worker/src/tasks/quiet-poll.ts'
+import { readIdentityLink } from '../../../../blocks/worker/src/tasks/read-identity-link.ts'
+import type { WorkerTasks } from '../../../../blocks/worker/src/tasks/worker-tasks.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 
 function setUp({ isSettled = true } = {}) {

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { chmodSync, existsSync, readdirSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { createManualClock, type ReceiveOptions, receiveSecrets } from '@leastwise/secrets/node'
+import { createManualClock, type ReceiveOptions, receiveSecrets } from 'leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
 import { breakWrapper } from '../../../support/broken-wrapper.ts'
 import { requires } from '../../../support/probes.ts'

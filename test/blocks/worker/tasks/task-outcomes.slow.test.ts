@@ -1,11 +1,11 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
-import { createManualClock, type ReceiveOptions, type StartingTask } from '@leastwise/secrets/node'
+import { createManualClock, type ReceiveOptions, type StartingTask } from 'leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
+import { failWith, mockFs } from '../../../packages/secrets/node/mock-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { until } from '../../../support/until.ts'
-import { failWith, mockFs } from '../mock-fs.ts'
 import { fileOf, openLinkedPair, startReceiver } from '../support.ts'
 
 type Run = ReceiveOptions['run']

@@ -2,11 +2,11 @@ import { spawn } from 'node:child_process'
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { freshRoot } from '../../../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 import { canDropUser, compiled } from '../as-ordinary-user.ts'
-import { freshRoot } from '../tmpfs-root.ts'
 
 const NOBODY = 65534
 

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { readRequest } from '../../../../packages/secrets/src/node/worker/program-request.ts'
-import { findUnwritable } from '../../../../packages/secrets/src/node/worker/unwritable-directories.ts'
+import { readRequest } from '../../../../blocks/worker/src/tasks/program-request.ts'
+import { findUnwritable } from '../../../../blocks/worker/src/tasks/unwritable-directories.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 

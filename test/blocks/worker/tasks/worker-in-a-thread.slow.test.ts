@@ -2,9 +2,9 @@ import { describe, it } from 'vitest'
 import { requires } from '../../../support/probes.ts'
 import { expectEndOfProgram, MACHINES } from '../processes/thread-host.ts'
 
-const WORKER = `const { memoryStore, openCa, openIdentity } = await import('@leastwise/identity/node')
-  const { dangerouslyWriteSecretsToDisk, openSecrets, receiveSecrets } = await import('@leastwise/secrets/node')
-  const { generateUnlockKey, openJoinTokens } = await import('@leastwise/tokens/node')
+const WORKER = `const { memoryStore, openCa, openIdentity } = await import('leastwise/identity/node')
+  const { dangerouslyWriteSecretsToDisk, openSecrets, receiveSecrets } = await import('leastwise/secrets/node')
+  const { generateUnlockKey, openJoinTokens } = await import('leastwise/tokens/node')
   const shared = { store: memoryStore(), unlockKey: generateUnlockKey() }
   const ca = await openCa(shared)
   const tokens = await openJoinTokens({ ...shared, trustBundle: () => ca.trustBundle })

@@ -8,8 +8,8 @@ import {
   equalBytes,
   findCredential,
 } from '@leastwise/base'
-import { findProxy } from '@leastwise/base/node'
-import { TokenError } from '@leastwise/tokens'
+import { findProxy } from '@leastwise/mtls/http/proxy-variables.ts'
+import { TokenError } from 'leastwise/tokens'
 import { expect, it, onTestFinished, vi } from 'vitest'
 
 const TOKEN = `SWMTKN-1-${'0'.repeat(50)}-${'0'.repeat(25)}`

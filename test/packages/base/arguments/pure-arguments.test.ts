@@ -1,6 +1,7 @@
-import { parseClusterId, selfSignedRoot, verifyPeer } from '@leastwise/identity'
-import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { planDelivery } from '@leastwise/secrets'
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { parseClusterId, selfSignedRoot, verifyPeer } from 'leastwise/identity'
+import { planDelivery } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 
 describe('a pure call from JavaScript', () => {

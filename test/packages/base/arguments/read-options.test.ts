@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { readOptions } from '../../../packages/base/src/arguments/read-options.ts'
-import { limit, optional, STRING, WHOLE_NUMBER } from '../../../packages/base/src/arguments/rules.ts'
+import { readOptions } from '../../../../packages/base/src/arguments/read-options.ts'
+import { limit, optional, STRING, WHOLE_NUMBER } from '../../../../packages/base/src/arguments/rules.ts'
 
 const RULES = { name: STRING, count: optional(WHOLE_NUMBER), zone: limit(STRING) }
 interface Options {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { createBackoff } from '../../../packages/base/src/async/backoff.ts'
+import { createBackoff } from '../../../../packages/base/src/async/backoff.ts'
 
 it('pauses double up to the maximum, and start again after a reset', () => {
   const backoff = createBackoff({ firstMs: 100, maxMs: 500 })

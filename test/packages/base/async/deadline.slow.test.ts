@@ -1,9 +1,9 @@
 import { getEventListeners } from 'node:events'
 import { expect, it } from 'vitest'
-import { createDeadline } from '../../../packages/base/src/async/deadline.ts'
-import { whenAborted } from '../../../packages/base/src/async/signals.ts'
-import { systemClock } from '../../../packages/base/src/node/clock.ts'
-import { isCollected } from '../../support/garbage.ts'
+import { createDeadline } from '../../../../packages/base/src/async/deadline.ts'
+import { whenAborted } from '../../../../packages/base/src/async/signals.ts'
+import { systemClock } from '../../../../packages/base/src/node/clock.ts'
+import { isCollected } from '../../../support/garbage.ts'
 
 it('a deadline aborts with a TimeoutError, also after a garbage collection', async () => {
   const { signal } = createDeadline(undefined, 200, systemClock)

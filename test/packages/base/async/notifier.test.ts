@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { createNotifier } from '../../../packages/base/src/async/notifier.ts'
+import { createNotifier } from '../../../../packages/base/src/async/notifier.ts'
 
 const isPending = async (work: Promise<unknown>): Promise<boolean> =>
   await Promise.race([work.then(() => false), setImmediate(true)])

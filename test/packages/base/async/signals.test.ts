@@ -8,8 +8,8 @@ import {
   onAbort,
   raceJobs,
   whenAborted,
-} from '../../../packages/base/src/async/signals.ts'
-import { isCollected } from '../../support/garbage.ts'
+} from '../../../../packages/base/src/async/signals.ts'
+import { isCollected } from '../../../support/garbage.ts'
 
 const listeners = (signal: AbortSignal): number => getEventListeners(signal, 'abort').length
 

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
-import { systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
 import { describe, expect, it, vi } from 'vitest'
 
 const toHex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')

@@ -1,6 +1,6 @@
-import { parseCertificate } from '@leastwise/identity/parts'
+import { parseCertificate } from 'leastwise/identity'
 import { expect, it } from 'vitest'
-import { testCluster } from '../../support/test-authority.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 
 const MANY = 200
 

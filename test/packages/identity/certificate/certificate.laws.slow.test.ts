@@ -1,11 +1,11 @@
 import { X509Certificate as NodeCertificate } from 'node:crypto'
 import * as strict from '@leastwise/identity/internal'
-import { systemVerifier } from '@leastwise/identity/node'
-import { type Certificate, parseCertificate, type Role } from '@leastwise/identity/parts'
-import { toX509Certificate } from '@leastwise/identity/x509'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import * as fc from 'fast-check'
+import { type Certificate, parseCertificate, type Role } from 'leastwise/identity'
+import { toX509Certificate } from 'leastwise/identity/x509'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { type TestCluster, testCluster } from '../../support/test-authority.ts'
+import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
 import { CFSSL, codeOf, derOf, ENGINES, OPENSSL } from '../support/forge.ts'
 
 const CODES = new Set(['CERTIFICATE_MALFORMED', 'CERTIFICATE_UNSUPPORTED', 'CERTIFICATE_TOO_LARGE'])

@@ -1,7 +1,9 @@
-import { formatCertificateChain, parseCertificate, parseCertificateChain } from '@leastwise/identity/internal'
-import { createNodeKey } from '@leastwise/identity/node'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { createNodeKey } from '@leastwise/identity/node/signer.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { formatCertificateChain } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { MAX_CERTIFICATE_BYTES } from '../../../packages/identity/src/certificate/certificate.ts'
+import { MAX_CERTIFICATE_BYTES } from '../../../../packages/identity/src/certificate/certificate.ts'
 import {
   encodeBitString,
   encodeElement,
@@ -9,8 +11,8 @@ import {
   encodeSequence,
   encodeText,
   encodeUnsigned,
-} from '../../../packages/identity/src/der/writer.ts'
-import { MAX_CHAIN_CERTIFICATES } from '../../../packages/identity/src/verifying/chain.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../../../../packages/identity/src/verifying/chain.ts'
 import {
   authorityKeyId,
   basicConstraints,

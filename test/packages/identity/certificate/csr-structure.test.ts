@@ -1,14 +1,14 @@
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
-import { parseCsr, verifyCsr } from '@leastwise/identity/parts'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { parseCsr, verifyCsr } from 'leastwise/identity'
 import { expect, it } from 'vitest'
-import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certificate/algorithms.ts'
-import { explicit, SET } from '../../../packages/identity/src/der/tags.ts'
+import { encodeSignatureAlgorithm } from '../../../../packages/identity/src/certificate/algorithms.ts'
+import { explicit, SET } from '../../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,
   encodeElement,
   encodeSequence,
   encodeUnsigned,
-} from '../../../packages/identity/src/der/writer.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 
 const key = createNodeKey()
 

@@ -1,10 +1,10 @@
-import { type Csr, createCsr, parseCsr } from '@leastwise/identity'
 import * as strict from '@leastwise/identity/internal'
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
-import { toPkcs10 } from '@leastwise/identity/x509'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
 import * as fc from 'fast-check'
+import { type Csr, createCsr, parseCsr } from 'leastwise/identity'
+import { toPkcs10 } from 'leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
-import { codePoint } from '../../support/code-point.ts'
+import { codePoint } from '../../../support/code-point.ts'
 import { codeOf, derOf, OPENSSL } from '../support/forge.ts'
 
 const CODES = new Set(['CSR_MALFORMED', 'CSR_KEY_UNSUPPORTED', 'CSR_TOO_LARGE'])

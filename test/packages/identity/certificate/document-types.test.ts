@@ -1,6 +1,6 @@
-import { parseCertificate } from '@leastwise/identity/parts'
+import { parseCertificate } from 'leastwise/identity'
 import { expect, it } from 'vitest'
-import { testRoot } from '../support/rotation-support.ts'
+import { testRoot } from '../../../blocks/membership/support/rotation-support.ts'
 
 it('parseCertificate throws a TypeError for input that is neither text nor bytes, and keeps working', async () => {
   const { certificate } = await testRoot('swarm-ca', Date.now())

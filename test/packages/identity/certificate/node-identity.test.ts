@@ -1,9 +1,9 @@
-import { parseCertificate, parseClusterId, parseNodeId } from '@leastwise/identity/parts'
 import * as fc from 'fast-check'
+import { parseCertificate, parseClusterId, parseNodeId } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { readName } from '../../../packages/identity/src/certificate/name.ts'
-import { encodeNodeSubject, parseNodeSubject } from '../../../packages/identity/src/certificate/node-identity.ts'
-import { openDer } from '../../../packages/identity/src/der/reader.ts'
+import { readName } from '../../../../packages/identity/src/certificate/name.ts'
+import { encodeNodeSubject, parseNodeSubject } from '../../../../packages/identity/src/certificate/node-identity.ts'
+import { openDer } from '../../../../packages/identity/src/der/reader.ts'
 import { codeOf, ENGINES } from '../support/forge.ts'
 
 const id = fc.string({

@@ -1,5 +1,6 @@
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
-import { type PemFileKind, parseTrustBundle, pemInFile } from '@leastwise/identity/parts'
+import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
+import { type PemFileKind, pemInFile } from '@leastwise/identity/pem/pem-file.ts'
+import { parseTrustBundle } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import { ENGINES } from '../support/forge.ts'
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { expect, it } from 'vitest'
-import { sha1 } from '../../../packages/identity/src/issuing/sha1.ts'
+import { sha1 } from '../../../../packages/identity/src/issuing/sha1.ts'
 
 it('sha1 agrees with node:crypto for every length around the block boundaries', () => {
   for (let length = 0; length < 200; length += 1) {

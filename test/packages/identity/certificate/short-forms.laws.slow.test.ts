@@ -6,14 +6,14 @@ import {
   enterShortExtension,
   enterValue,
   readExtensions,
-} from '../../../packages/identity/src/certificate/extensions-layout.ts'
+} from '../../../../packages/identity/src/certificate/extensions-layout.ts'
 import {
   readName,
   skipAttribute,
   skipName,
   skipShortAttribute,
-} from '../../../packages/identity/src/certificate/name.ts'
-import { type DerReader, openDer } from '../../../packages/identity/src/der/reader.ts'
+} from '../../../../packages/identity/src/certificate/name.ts'
+import { type DerReader, openDer } from '../../../../packages/identity/src/der/reader.ts'
 import {
   IA5_STRING,
   OBJECT_IDENTIFIER,
@@ -22,15 +22,15 @@ import {
   SEQUENCE,
   SET,
   UTF8_STRING,
-} from '../../../packages/identity/src/der/tags.ts'
+} from '../../../../packages/identity/src/der/tags.ts'
 import {
   encodeElement,
   encodeOctets,
   encodeOid,
   encodeSequence,
   TRUE,
-} from '../../../packages/identity/src/der/writer.ts'
-import { codePoint } from '../../support/code-point.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
+import { codePoint } from '../../../support/code-point.ts'
 import { codeOf } from '../support/forge.ts'
 
 // The fast paths match the usual encodings in one step. For any input, they must agree with the general parser.

@@ -1,16 +1,13 @@
-import {
-  parseCertificate,
-  parseTrustBundle,
-  type SignatureVerifier,
-  verifyTrustBundleRoots,
-} from '@leastwise/identity/internal'
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
+import type { SignatureVerifier } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { formatPem } from '../../../packages/identity/src/pem/pem.ts'
+import { formatPem } from '../../../../packages/identity/src/pem/pem.ts'
 import {
   MAX_TRUST_BUNDLE_BYTES,
   MAX_TRUST_BUNDLE_ROOTS,
-} from '../../../packages/identity/src/verifying/trust-bundle.ts'
+} from '../../../../packages/identity/src/verifying/trust-bundle.ts'
 import {
   basicConstraints,
   CA,

@@ -7,8 +7,8 @@ import {
   openDer,
   readContent,
   skipAny,
-} from '../../../packages/identity/src/der/reader.ts'
-import { readInteger, readOid, readSmallInteger, readTime } from '../../../packages/identity/src/der/values.ts'
+} from '../../../../packages/identity/src/der/reader.ts'
+import { readInteger, readOid, readSmallInteger, readTime } from '../../../../packages/identity/src/der/values.ts'
 import {
   encodeElement,
   encodeOid,
@@ -16,8 +16,8 @@ import {
   encodeText,
   encodeTime,
   encodeUnsigned,
-} from '../../../packages/identity/src/der/writer.ts'
-import { formatPem, parsePem } from '../../../packages/identity/src/pem/pem.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
+import { formatPem, parsePem } from '../../../../packages/identity/src/pem/pem.ts'
 import { codeOf } from '../support/forge.ts'
 
 const refusal = { code: 'CERTIFICATE_MALFORMED', document: 'sample' } as const

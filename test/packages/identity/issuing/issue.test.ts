@@ -1,35 +1,37 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { allowShortLifetime } from '@leastwise/identity/issuing/grant.ts'
+import { longestLifetimeMs } from '@leastwise/identity/issuing/issue.ts'
+import { openSigner } from '@leastwise/identity/node/given-key.ts'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import * as fc from 'fast-check'
 import {
   type Authority,
-  allowShortLifetime,
   type Certificate,
   createCsr,
   DEFAULT_LIFETIME_MS,
   type Grant,
   type IssueOptions,
   issueCertificate,
-  longestLifetimeMs,
   openAuthority,
   parseCsr,
   type Signer,
-} from '@leastwise/identity/parts'
-import { createRoot } from '@leastwise/identity/x509'
-import * as fc from 'fast-check'
+} from 'leastwise/identity'
+import { createRoot } from 'leastwise/identity/x509'
 import { beforeAll, describe, expect, it } from 'vitest'
 import {
   encodeBitString,
   encodeElement,
   encodeSequence,
   encodeUnsigned,
-} from '../../../packages/identity/src/der/writer.ts'
-import { MAX_BACKDATE_MS, MIN_LIFETIME_MS } from '../../../packages/identity/src/issuing/lifetime.ts'
-import { requires } from '../../support/probes.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
-import { tempDir } from '../../support/temp-dir.ts'
-import { testClusterId, testNodeId } from '../../support/test-authority.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
+import { MAX_BACKDATE_MS, MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
+import { requires } from '../../../support/probes.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import { CA, CFSSL, CLIENT, forge, OPENSSL, SERVER, subjectKeyId } from '../support/forge.ts'
 
 const NOW = Date.UTC(2026, 10, 21, 12, 30, 15, 250)
@@ -264,7 +266,7 @@ describe('issueCertificate', () => {
 })
 
 const parseForged = async (signer: Signer): Promise<Certificate> => {
-  const { parseCertificate } = await import('@leastwise/identity/parts')
+  const { parseCertificate } = await import('leastwise/identity/parts')
   return parseCertificate(
     await forge({
       issuer: root.subject.der,

@@ -1,7 +1,8 @@
-import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
-import { type Certificate, openAuthority, parseCertificate, type Signer } from '@leastwise/identity/parts'
+import { openSigner } from '@leastwise/identity/node/given-key.ts'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { type Certificate, openAuthority, parseCertificate, type Signer } from 'leastwise/identity'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { type TestCluster, testCluster } from '../../support/test-authority.ts'
+import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
 import {
   basicConstraints,
   CA,

@@ -1,10 +1,12 @@
 import { createHash, webcrypto } from 'node:crypto'
-import { openSigner, systemVerifier } from '@leastwise/identity/node'
-import { openAuthority, parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/parts'
-import { createRoot, toX509Certificate } from '@leastwise/identity/x509'
+import { openSigner } from '@leastwise/identity/node/given-key.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
+import { openAuthority, parseTrustBundle } from 'leastwise/identity'
+import { createRoot, toX509Certificate } from 'leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../../support/seeded-random.ts'
-import { testClusterId } from '../../support/test-authority.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
+import { testClusterId } from '../../../support/test-authority.ts'
 import { CN, O } from '../support/forge.ts'
 
 const NOW = Date.UTC(2026, 10, 21, 12, 0, 0, 500)

@@ -1,13 +1,9 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { inspect } from 'node:util'
-import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '@leastwise/identity/node'
-import {
-  createCsr,
-  IdentityError,
-  type SignatureAlgorithm,
-  type SignatureVerifier,
-  verifyCsr,
-} from '@leastwise/identity/parts'
+import type { SignatureAlgorithm } from '@leastwise/identity/key-types.ts'
+import { openSigner } from '@leastwise/identity/node/given-key.ts'
+import { createNodeKey, exportPrivateKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { createCsr, IdentityError, type SignatureVerifier, verifyCsr } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
 
 const DATA = new TextEncoder().encode('what is signed')

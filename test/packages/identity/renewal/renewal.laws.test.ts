@@ -1,7 +1,11 @@
-import { renewalDelay } from '@leastwise/identity/parts'
 import * as fc from 'fast-check'
+import { renewalDelay } from 'leastwise/identity'
 import { expect, it } from 'vitest'
-import { RENEWAL_BASE_MS, RENEWAL_CAP_MS, retryDelay } from '../../../packages/identity/src/renewal/renewal-schedule.ts'
+import {
+  RENEWAL_BASE_MS,
+  RENEWAL_CAP_MS,
+  retryDelay,
+} from '../../../../packages/identity/src/renewal/renewal-schedule.ts'
 
 const unit = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true })
 const instant = fc.integer({ min: 0, max: Date.UTC(2100, 0) })

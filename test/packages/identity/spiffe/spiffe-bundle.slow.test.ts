@@ -1,16 +1,19 @@
 import { createPublicKey, X509Certificate } from 'node:crypto'
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { type Certificate, parseSpiffeBundle, type SpiffeBundle, selfSignedRoot } from '@leastwise/identity/parts'
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
+import { parseSpiffeBundle, type SpiffeBundle } from '@leastwise/identity/federation/bundle.ts'
+import { openSigner } from '@leastwise/identity/node/given-key.ts'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
 import * as fc from 'fast-check'
+import { type Certificate, selfSignedRoot } from 'leastwise/identity'
 import { beforeAll, describe, expect, it } from 'vitest'
 import {
   formatSpiffeBundle,
   MAX_SPIFFE_BUNDLE_BYTES,
   MAX_SPIFFE_BUNDLE_ROOTS,
   readStrictJson,
-} from '../../../packages/identity/src/extras/spiffe/bundle.ts'
-import { codePoint } from '../../support/code-point.ts'
-import { testCluster } from '../../support/test-authority.ts'
+} from '../../../../packages/identity/src/federation/bundle.ts'
+import { codePoint } from '../../../support/code-point.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 import { rsaKey } from '../support/spiffe-support.ts'
 
 type Json = Record<string, unknown>

@@ -1,20 +1,14 @@
-import {
-  allOf,
-  allowSpiffeIds,
-  inTrustDomain,
-  parseSpiffeId,
-  parseTrustDomain,
-  type SpiffePeer,
-  underSpiffePath,
-} from '@leastwise/identity/parts'
+import { allowSpiffeIds, type SpiffePeer, underSpiffePath } from '@leastwise/identity/federation/authorizers.ts'
+import { allOf } from '@leastwise/identity/verifying/authorizer.ts'
 import * as fc from 'fast-check'
+import { inTrustDomain, parseSpiffeId, parseTrustDomain } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import {
   MAX_SPIFFE_ID_BYTES,
   spiffeIdOf,
   spiffePathOf,
   trustDomainOf,
-} from '../../../packages/identity/src/spiffe/spiffe-id.ts'
+} from '../../../../packages/identity/src/spiffe/spiffe-id.ts'
 
 describe('a spiffe id', () => {
   it.each([

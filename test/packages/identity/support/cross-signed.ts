@@ -1,5 +1,4 @@
 import { webcrypto } from 'node:crypto'
-import { type Certificate, parseCertificate } from '@leastwise/identity/parts'
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -9,7 +8,8 @@ import {
   SubjectKeyIdentifierExtension,
   X509CertificateGenerator,
 } from '@peculiar/x509'
-import type { TestCluster } from '../../support/test-authority.ts'
+import { type Certificate, parseCertificate } from 'leastwise/identity'
+import type { TestCluster } from '../../../support/test-authority.ts'
 
 /** Signs the root of `next` with the root of `old`. A node sends the result after its leaf during a root rotation. */
 export async function crossSigned(next: TestCluster, old: TestCluster): Promise<Certificate> {

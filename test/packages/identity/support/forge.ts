@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs'
-import type { Certificate, SignatureAlgorithm, Signer } from '@leastwise/identity/parts'
+import type { SignatureAlgorithm } from '@leastwise/identity/key-types.ts'
+import type { Certificate, Signer } from 'leastwise/identity'
 import {
   encodeSignatureAlgorithm,
   signatureAlgorithmOf,
-} from '../../../packages/identity/src/certificate/algorithms.ts'
-import { explicit, SET, UTF8_STRING } from '../../../packages/identity/src/der/tags.ts'
+} from '../../../../packages/identity/src/certificate/algorithms.ts'
+import { explicit, SET, UTF8_STRING } from '../../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,
   encodeElement,
@@ -15,7 +16,7 @@ import {
   encodeTime,
   encodeUnsigned,
   TRUE,
-} from '../../../packages/identity/src/der/writer.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 
 /** An extension for a forged certificate. */
 export interface ForgedExtension {
@@ -116,7 +117,7 @@ export const twinOf = (
 })
 
 const vector = (name: string): unknown =>
-  JSON.parse(readFileSync(new URL(`../../vectors/identity/${name}.json`, import.meta.url), 'utf8'))
+  JSON.parse(readFileSync(new URL(`../../../vectors/identity/${name}.json`, import.meta.url), 'utf8'))
 
 export interface EngineVector {
   readonly clusterId: string

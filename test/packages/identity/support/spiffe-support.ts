@@ -1,8 +1,8 @@
 import { generateKeyPairSync } from 'node:crypto'
-import type { Certificate, Signer, SpiffeId } from '@leastwise/identity'
-import { createNodeKey } from '@leastwise/identity/node'
-import { parseCertificate } from '@leastwise/identity/parts'
-import { encodeElement, encodeSequence } from '../../../packages/identity/src/der/writer.ts'
+import { createNodeKey } from '@leastwise/identity/node/signer.ts'
+import type { Certificate, Signer, SpiffeId } from 'leastwise/identity'
+import { parseCertificate } from 'leastwise/identity'
+import { encodeElement, encodeSequence } from '../../../../packages/identity/src/der/writer.ts'
 import { authorityKeyId, CA, CN, type ForgedExtension, forge, forgeName, LEAF, O, subjectKeyId } from './forge.ts'
 
 /** A fresh RSA key as PKCS #8 DER. */

@@ -1,16 +1,11 @@
 import { createHash } from 'node:crypto'
-import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
-import {
-  type Certificate,
-  parseCertificate,
-  parseClusterId,
-  type Signer,
-  type SyncVerifyPeerOptions,
-  verifyPeer,
-  verifyPeerSync,
-} from '@leastwise/identity/parts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { openSigner } from '@leastwise/identity/node/given-key.ts'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { type SyncVerifyPeerOptions, verifyPeerSync } from '@leastwise/identity/verifying/verify.ts'
+import { type Certificate, parseCertificate, parseClusterId, type Signer, verifyPeer } from 'leastwise/identity'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
+import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
   authorityKeyId,
   basicConstraints,

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
-import { systemVerifier } from '@leastwise/identity/node'
-import type { SignatureAlgorithm } from '@leastwise/identity/parts'
-import { webVerifier } from '@leastwise/identity/web'
+import type { SignatureAlgorithm } from '@leastwise/identity/key-types.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { webVerifier } from 'leastwise/identity/web'
 import { describe, expect, it } from 'vitest'
 
 type Test = readonly [id: number, result: 'valid' | 'invalid' | 'acceptable', message: string, signature: string]
@@ -13,7 +13,7 @@ interface File {
 }
 
 const { files } = JSON.parse(
-  gunzipSync(readFileSync(new URL('../../vectors/wycheproof/signatures.json.gz', import.meta.url))).toString('utf8'),
+  gunzipSync(readFileSync(new URL('../../../vectors/wycheproof/signatures.json.gz', import.meta.url))).toString('utf8'),
 ) as { readonly files: readonly File[] }
 
 const KEY_TYPES = { 'ecdsa-sha256': 'p256', 'ecdsa-sha384': 'p384', ed25519: 'ed25519' } as const

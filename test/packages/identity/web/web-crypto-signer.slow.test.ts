@@ -1,6 +1,9 @@
 import { createPublicKey, webcrypto } from 'node:crypto'
 import { inspect } from 'node:util'
-import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
+import type { SubtleSigning } from '@leastwise/identity/issuing/web-crypto-signer.ts'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import * as fc from 'fast-check'
 import {
   createCsr,
   IdentityError,
@@ -9,17 +12,15 @@ import {
   parseTrustDomain,
   type SelfSignedRootOptions,
   type Signer,
-  type SubtleSigning,
   selfSignedRoot,
   verifyPeer,
   webCryptoSigner,
-} from '@leastwise/identity/parts'
-import { createRoot } from '@leastwise/identity/x509'
-import * as fc from 'fast-check'
+} from 'leastwise/identity'
+import { createRoot } from 'leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
-import { encodeEcdsaSignature, signatureAlgorithmOf } from '../../../packages/identity/src/certificate/algorithms.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
-import { testClusterId, testNodeId } from '../../support/test-authority.ts'
+import { encodeEcdsaSignature, signatureAlgorithmOf } from '../../../../packages/identity/src/certificate/algorithms.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
+import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 0, 2, 3, 4, 5)
 const DATA = new TextEncoder().encode('signed')

@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm'
-import { defaultCrypto } from '@leastwise/identity/x509'
+import { defaultCrypto } from 'leastwise/identity/x509'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 describe('defaultCrypto', () => {
@@ -36,7 +36,7 @@ describe('defaultCrypto', () => {
     broken.mockRejectedValue(new Error('the schema is unknown'))
     onTestFinished(() => broken.mockRestore())
     // The query gives a copy of the module that has not chosen its provider yet.
-    const copy = '../../../packages/identity/src/x509/provider.ts?unloaded'
+    const copy = '../../../../packages/identity/src/x509/provider.ts?unloaded'
     const { subtle } = ((await import(copy)) as { readonly defaultCrypto: typeof defaultCrypto }).defaultCrypto
     const [algorithm, data] = [{ name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }, new Uint8Array(1)]
     const keys = await subtle.generateKey(algorithm, false, ['sign', 'verify'])

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { readRsaRequest } from '../../../packages/identity/src/x509/rsa-request.ts'
+import { readRsaRequest } from '../../../../packages/identity/src/x509/rsa-request.ts'
 import { derOf, OPENSSL } from '../support/forge.ts'
 
 it('a request with an RSA key is read only if that key has signed it', async () => {

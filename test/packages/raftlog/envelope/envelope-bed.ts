@@ -1,5 +1,7 @@
-import { type Envelope, type KeyStore, type KeyWrapper, openEnvelope, unlockKeyWrapper } from '@leastwise/raftlog'
-import { generateUnlockKey, nodeCipherSuite, systemRandom } from '@leastwise/raftlog/node'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { generateUnlockKey } from '@leastwise/base/node/unlock-key.ts'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
+import { type Envelope, type KeyStore, type KeyWrapper, openEnvelope, unlockKeyWrapper } from 'leastwise/raftlog'
 
 export type Options = Parameters<typeof openEnvelope>[0]
 

@@ -1,7 +1,9 @@
-import { openEnvelope } from '@leastwise/raftlog'
-import { generateUnlockKey, nodeCipherSuite, systemRandom } from '@leastwise/raftlog/node'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { generateUnlockKey } from '@leastwise/base/node/unlock-key.ts'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
+import { openEnvelope } from 'leastwise/raftlog'
 import { expect, it } from 'vitest'
-import { MESSY_FILES } from '../../support/messy-files.ts'
+import { MESSY_FILES } from '../../../support/messy-files.ts'
 
 /** The SQLite of a Durable Object returns this for a BLOB. */
 const blobOf = (bytes: Uint8Array): Uint8Array => Uint8Array.from(bytes).buffer as never

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { fileKeyStore } from '@leastwise/raftlog/node'
+import { fileKeyStore } from '@leastwise/raftlog/node/file-key-store.ts'
 import { expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 import { DATA, open, setUp, wrapperFor } from './envelope-bed.ts'
 
 it('an envelope stops rotating at 256 data keys, which still fit in a key file, and goes on after prune', async () => {

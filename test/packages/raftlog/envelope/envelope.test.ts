@@ -1,5 +1,5 @@
-import { anyOf, clearWrapper, type KeyWrapper } from '@leastwise/raftlog'
-import { systemRandom } from '@leastwise/raftlog/node'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { anyOf, clearWrapper, type KeyWrapper } from 'leastwise/raftlog'
 import { describe, expect, it, vi } from 'vitest'
 import { DATA, KEY, MemoryKeys, NEXT_KEY, open, setUp, wrapperFor } from './envelope-bed.ts'
 

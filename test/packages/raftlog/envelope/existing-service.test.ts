@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../../support/seeded-random.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
 import { DATA, KEY, MemoryKeys, open, setUp } from './envelope-bed.ts'
 
 const MASTER_KEY = Buffer.from(seededRandom(1).bytes(32))

@@ -1,9 +1,12 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { clearWrapper, openEnvelope } from '@leastwise/raftlog'
-import { fileKeyStore, generateUnlockKey, nodeCipherSuite, systemRandom } from '@leastwise/raftlog/node'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { generateUnlockKey } from '@leastwise/base/node/unlock-key.ts'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
+import { fileKeyStore } from '@leastwise/raftlog/node/file-key-store.ts'
+import { clearWrapper, openEnvelope } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 const [ONE, TWO] = [Uint8Array.of(1), Uint8Array.of(2)]
 

@@ -1,5 +1,5 @@
-import type { CipherSuite } from '@leastwise/raftlog'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
+import type { CipherSuite } from 'leastwise/raftlog'
 
 const MOST = 10_000
 const inLetters = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')

@@ -1,6 +1,6 @@
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import { webCipherSuite } from '@leastwise/raftlog/web'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
 import * as fc from 'fast-check'
+import { webCipherSuite } from 'leastwise/raftlog/web'
 import { expect, it } from 'vitest'
 
 const bytes = fc.uint8Array({ maxLength: 100 })

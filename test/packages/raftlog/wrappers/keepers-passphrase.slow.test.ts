@@ -1,9 +1,13 @@
 import { inspect } from 'node:util'
-import type { KeyWrapper } from '@leastwise/raftlog'
-import { allowWeakScryptCost, type PassphraseWrapperOptions, passphraseWrapper } from '@leastwise/raftlog/node/parts'
+import {
+  allowWeakScryptCost,
+  type PassphraseWrapperOptions,
+  passphraseWrapper,
+} from '@leastwise/raftlog/node/passphrase.ts'
 import * as fc from 'fast-check'
+import type { KeyWrapper } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import { decodeStretch, isAcceptedCost } from '../../../../packages/raftlog/src/node/extras/key-wrappers/passphrase.ts'
+import { decodeStretch, isAcceptedCost } from '../../../../packages/raftlog/src/node/passphrase.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 
 const MARK = 'marked-passphrase'

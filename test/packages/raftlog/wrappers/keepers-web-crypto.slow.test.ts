@@ -1,12 +1,13 @@
 import { webcrypto } from 'node:crypto'
 import { inspect } from 'node:util'
-import { type SubtleWrapping, webCryptoWrapper } from '@leastwise/raftlog/node/parts'
-import { anyOf, type KeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog/parts'
+import { webCryptoWrapper } from '@leastwise/raftlog/node/web-crypto.ts'
+import type { SubtleWrapping } from '@leastwise/raftlog/wrappers/web-crypto.ts'
+import { anyOf, type KeyWrapper, unlockKeyWrapper } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import type { WebCryptoWrapperOptions } from '../../../../packages/raftlog/src/extras/key-wrappers/web-crypto.ts'
+import type { WebCryptoWrapperOptions } from '../../../../packages/raftlog/src/wrappers/web-crypto.ts'
+import { wrapperIdsOf } from '../../../blocks/log/support/stored-forms.ts'
 import { keyWrapperContract } from '../../../ports/key-wrapper.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
-import { wrapperIdsOf } from '../../support/stored-forms.ts'
 
 type Subtle = SubtleWrapping<webcrypto.CryptoKey>
 type Parts = WebCryptoWrapperOptions<webcrypto.CryptoKey>

@@ -1,11 +1,12 @@
-import { type AssignedTask, type AssignmentSet, completeSet, Secret } from '@leastwise/secrets/parts'
+import type { AssignedTask } from '@leastwise/secrets/assignments/assignment-set.ts'
+import { type AssignmentSet, completeSet, Secret } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import {
   checkSet,
   FRESH_CURSOR,
   MAX_CURSOR_LENGTH,
   MAX_TASK_SECRETS,
-} from '../../../packages/secrets/src/assignments/assignment-set.ts'
+} from '../../../../packages/secrets/src/assignments/assignment-set.ts'
 import { bytesOf } from '../catalogue/catalogue-driver.ts'
 
 const secret = (id: string, value = 'value', name = id) => ({ id, name, value: Secret.copyOf(bytesOf(value)) })

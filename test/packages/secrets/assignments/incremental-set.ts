@@ -1,4 +1,5 @@
-import type { AssignedTask, AssignmentChange, AssignmentSet, Assignments } from '@leastwise/secrets/parts'
+import type { AssignedTask, AssignmentChange } from '@leastwise/secrets/assignments/assignment-set.ts'
+import type { AssignmentSet, Assignments } from 'leastwise/secrets'
 
 const byId = <Item extends { readonly id: string }>(items: readonly Item[]): Map<string, Item> =>
   new Map(items.map((item) => [item.id, item]))

@@ -3,7 +3,7 @@ import {
   type SecretCatalogueEvent,
   type SecretCatalogueState,
   secretCatalogue,
-} from '@leastwise/secrets'
+} from 'leastwise/secrets'
 
 export const bytesOf = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text)
 export const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)

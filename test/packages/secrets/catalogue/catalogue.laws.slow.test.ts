@@ -1,3 +1,4 @@
+import * as fc from 'fast-check'
 import {
   type Assignments,
   assignmentsOf,
@@ -10,10 +11,9 @@ import {
   type SecretCatalogueState,
   SecretsError,
   secretCatalogue,
-} from '@leastwise/secrets/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/secrets'
 import { expect, it } from 'vitest'
-import { inspectSecret, secretVersions } from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { inspectSecret, secretVersions } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { incrementalSet } from '../assignments/incremental-set.ts'
 import { bytesOf, createSecret, driveCatalogue, textOf } from './catalogue-driver.ts'
 

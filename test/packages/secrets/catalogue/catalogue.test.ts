@@ -1,22 +1,22 @@
 import { inspect } from 'node:util'
+import type { GrantReference } from '@leastwise/secrets/reference.ts'
 import {
   assignmentsOf,
   catalogueHistory,
-  type GrantReference,
   listSecrets,
   SecretsError,
   secretByName,
   secretCatalogue,
-} from '@leastwise/secrets/parts'
+} from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { grantOf, inspectSecret } from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { grantOf, inspectSecret } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import {
   MAX_LABEL_KEY_BYTES,
   MAX_LABEL_VALUE_BYTES,
   MAX_LABELS,
   MAX_SECRET_BYTES,
-} from '../../../packages/secrets/src/limits.ts'
-import { MAX_REFERENCES } from '../../../packages/secrets/src/reference.ts'
+} from '../../../../packages/secrets/src/limits.ts'
+import { MAX_REFERENCES } from '../../../../packages/secrets/src/reference.ts'
 import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from './catalogue-driver.ts'
 
 const MARK = 'hunter2-marked-value'

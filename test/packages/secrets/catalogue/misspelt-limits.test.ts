@@ -8,9 +8,9 @@ import {
   type SecretCatalogueCommand,
   secretCatalogue,
   withdraw,
-} from '@leastwise/secrets/parts'
+} from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { inspectSecret } from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { inspectSecret } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 
 const { initial, decide, evolve } = secretCatalogue
 const create = { type: 'create', id: 's1', name: 'card', value: Uint8Array.of(1), now: 1 }

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { PersistentMap } from '../../../packages/secrets/src/catalogue/persistent-map.ts'
+import { PersistentMap } from '../../../../packages/secrets/src/catalogue/persistent-map.ts'
 
 // Few keys, so that they meet again, and some with a meaning to objects.
 const key = fc.oneof(

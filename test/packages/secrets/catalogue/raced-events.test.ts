@@ -1,4 +1,4 @@
-import { assignmentsOf, secretCatalogue } from '@leastwise/secrets'
+import { assignmentsOf, secretCatalogue } from 'leastwise/secrets'
 import { expect, it } from 'vitest'
 import { createSecret, driveCatalogue, grantTask } from './catalogue-driver.ts'
 

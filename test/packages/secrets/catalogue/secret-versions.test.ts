@@ -4,15 +4,15 @@ import {
   listSecrets,
   type SecretCatalogueCommand,
   secretCatalogue,
-} from '@leastwise/secrets/parts'
+} from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import {
   changedSecrets,
   grantOf,
   inspectSecret,
   secretVersions,
-} from '../../../packages/secrets/src/catalogue/catalogue-queries.ts'
-import { MAX_KEPT_VALUES, MAX_VERSIONS } from '../../../packages/secrets/src/limits.ts'
+} from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { MAX_KEPT_VALUES, MAX_VERSIONS } from '../../../../packages/secrets/src/limits.ts'
 import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from './catalogue-driver.ts'
 
 const update = (value: string, more: { next?: boolean; keep?: number; expiresAt?: number } = {}, now = 2000) =>

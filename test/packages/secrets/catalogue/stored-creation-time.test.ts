@@ -4,7 +4,7 @@ import {
   decodeAssignmentSet,
   encodeAssignmentSet,
   secretCatalogue,
-} from '@leastwise/secrets'
+} from 'leastwise/secrets'
 import { expect, it } from 'vitest'
 
 const { initial, decide, evolve } = secretCatalogue

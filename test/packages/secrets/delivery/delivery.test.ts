@@ -1,15 +1,9 @@
-import {
-  deliver,
-  type GrantReference,
-  memoryMount,
-  planDelivery,
-  Secret,
-  type SecretReader,
-  withdraw,
-} from '@leastwise/secrets/parts'
+import type { SecretReader } from '@leastwise/secrets/ports.ts'
+import type { GrantReference } from '@leastwise/secrets/reference.ts'
+import { deliver, memoryMount, planDelivery, Secret, withdraw } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { MAX_REFERENCES } from '../../../packages/secrets/src/reference.ts'
-import { fullMountContract, secretMountContract } from '../../ports/secret-mount.ts'
+import { MAX_REFERENCES } from '../../../../packages/secrets/src/reference.ts'
+import { fullMountContract, secretMountContract } from '../../../ports/secret-mount.ts'
 import { bytesOf, textOf } from '../catalogue/catalogue-driver.ts'
 
 const { signal } = new AbortController()

@@ -1,5 +1,6 @@
-import { type AssignedTask, type AssignmentSet, createHold, Secret, SecretsError } from '@leastwise/secrets/parts'
+import type { AssignedTask } from '@leastwise/secrets/assignments/assignment-set.ts'
 import * as fc from 'fast-check'
+import { type AssignmentSet, createHold, Secret, SecretsError } from 'leastwise/secrets'
 import { expect, it } from 'vitest'
 
 const id = fc.constantFrom('s0', 's1', 's2', 's3')

@@ -1,14 +1,8 @@
 import { inspect } from 'node:util'
-import {
-  type AssignedTask,
-  type AssignmentSet,
-  completeSet,
-  createHold,
-  type Hold,
-  Secret,
-} from '@leastwise/secrets/parts'
+import type { AssignedTask } from '@leastwise/secrets/assignments/assignment-set.ts'
+import { type AssignmentSet, completeSet, createHold, type Hold, Secret } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { secretReaderContract } from '../../ports/secret-reader.ts'
+import { secretReaderContract } from '../../../ports/secret-reader.ts'
 import { incrementalSet } from '../assignments/incremental-set.ts'
 import { bytesOf, textOf } from '../catalogue/catalogue-driver.ts'
 

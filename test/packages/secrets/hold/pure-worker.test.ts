@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { chooseTmpfs } from '@leastwise/secrets/node/tmpfs/choose-tmpfs.ts'
 import {
   assignmentsOf,
   completeSet,
@@ -17,10 +18,9 @@ import {
   type SecretMount,
   secretCatalogue,
   withdraw,
-} from '@leastwise/secrets'
-import { chooseTmpfs } from '@leastwise/secrets/node'
+} from 'leastwise/secrets'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { requires } from '../../support/probes.ts'
+import { requires } from '../../../support/probes.ts'
 
 const { initial, decide, evolve } = secretCatalogue
 const file = { secretId: 'db', target: 'password' }

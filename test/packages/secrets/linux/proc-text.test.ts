@@ -1,5 +1,5 @@
-import { SecretsError } from '@leastwise/secrets/parts'
 import * as fc from 'fast-check'
+import { SecretsError } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import {
   handlesSignal,
@@ -9,8 +9,8 @@ import {
   parseProcessStat,
   parseProcessUsers,
   parseSwaps,
-} from '../../../packages/secrets/src/linux/proc-text.ts'
-import vectors from '../../vectors/secrets/proc.json' with { type: 'json' }
+} from '../../../../packages/secrets/src/linux/proc-text.ts'
+import vectors from '../../../vectors/secrets/proc.json' with { type: 'json' }
 
 const total = (parse: (text: string) => unknown, text: string): void => {
   try {

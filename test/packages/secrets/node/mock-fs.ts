@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { onTestFinished, vi } from 'vitest'
-import { tempDir } from '../../support/temp-dir.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
 
 type SyncName = Extract<keyof typeof fs, `${string}Sync`>
 type ResultOf<Name extends SyncName> = NonNullable<ReturnType<(typeof fs)[Name]>>

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { chmodSync, lstatSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
-import type { SeenFile } from '../../ports/secret-mount.ts'
+import type { SeenFile } from '../../../ports/secret-mount.ts'
 
 export const isRoot = process.geteuid?.() === 0
 

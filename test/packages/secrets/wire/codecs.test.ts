@@ -9,7 +9,7 @@ import {
   decodeCatalogueEvent,
   encodeAssignmentSet,
   encodeCatalogueEvent,
-} from '@leastwise/secrets/parts'
+} from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { incrementalSet } from '../assignments/incremental-set.ts'
 import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from '../catalogue/catalogue-driver.ts'
@@ -112,7 +112,7 @@ describe('the codec of assignment sets', () => {
 })
 
 describe('the stored samples of release 0.4.0', () => {
-  const path = join(import.meta.dirname, '../../vectors/secrets/codecs.json')
+  const path = join(import.meta.dirname, '../../../vectors/secrets/codecs.json')
   if (process.env['UPDATE_VECTORS'] === '1') {
     const first = completeSet(before)
     const sets = [first, incrementalSet(before, assignmentsOf(catalogue.state(), 'n1'), first.resultsIn)!]

@@ -1,6 +1,6 @@
 // The fleet on PostgreSQL, by its README. The database keeps the real time, so the state "Online" proves nothing here.
 import { join } from 'node:path'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect } from 'vitest'
 import { logIn } from '../fleet-example.ts'
 import { freePort } from '../free-port.ts'

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
-import { sendHttpRequest } from '@leastwise/base/node'
+import { sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
 import { canonicalHost } from '../../admit/image-reference.ts'
 import { formatCause } from '../../failure-cause.ts'
 import type { Send } from '../follow-redirects.ts'

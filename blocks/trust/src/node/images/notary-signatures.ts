@@ -3,7 +3,7 @@
 // A collection is the signed metadata of one image name. Each of its roles signs a list of targets: tags with their
 // digests. Several roles may sign the same tag, even with different digests.
 
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { isOfCollection } from '../../admit/image-candidates.ts'
 import type { ImageReference } from '../../admit/image-reference.ts'
 import { signedWorkOf } from '../../admit/signed-work.ts'

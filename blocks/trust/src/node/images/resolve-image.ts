@@ -12,7 +12,7 @@ import {
   type Rules,
   readOptions,
 } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { canonicalHost, type ImageReference, parseImage } from '../../admit/image-reference.ts'
 import { TrustError } from '../../errors.ts'
 import { formatCause } from '../../failure-cause.ts'

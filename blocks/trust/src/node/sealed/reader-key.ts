@@ -4,7 +4,7 @@
 // reader, encrypted for the reader's key. In age, an identity is a private key, and a recipient is a public key.
 
 import { decodeText, formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { TrustError } from '../../errors.ts'
 import { findSecret, findZone, type ZoneKeyCopy } from '../../sealed/sealed-targets.ts'
 import { checkInstant, type Repository } from '../../verify/repository.ts'

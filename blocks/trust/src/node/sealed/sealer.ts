@@ -5,7 +5,8 @@
 // the list of the role `targets` (`TOP`). Last, the file is settled, which means that it gets its final name.
 
 import { readOptions, STRING } from '@leastwise/base'
-import { type KeyWrapper, parseZone } from '@leastwise/identity/internal'
+import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import type { KeyWrapper } from '@leastwise/identity/ports.ts'
 import { TrustError } from '../../errors.ts'
 import { withTargets } from '../../publish/bodies.ts'
 import { isSealingTarget, secretsOfZone } from '../../sealed/sealed-targets.ts'

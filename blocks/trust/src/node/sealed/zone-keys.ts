@@ -10,7 +10,7 @@
 // The second argument of `publish` names one secret. It is `undefined` here, so all files of the zone may change.
 
 import { BOOLEAN, checkArgument, formatHex, optional, readOptions, STRING } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { TrustError } from '../../errors.ts'
 import {
   findZone,

@@ -1,7 +1,6 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createGate, type Gate } from '@leastwise/base'
-import { resolveDataDirectory, retryUntilDirectoryFree } from '@leastwise/base/node'
 import {
   ClusterError,
   loadRecoveryKey,
@@ -9,8 +8,10 @@ import {
   prepareDataDirectory,
   saveRecoveryKey,
 } from '@leastwise/contract'
-import { type HeldDirectory, systemFiles } from '@leastwise/identity/node/internal'
+import { type HeldDirectory, systemFiles } from '@leastwise/mtls/key-file/files.ts'
 import { openMetadataVerifiedMarker } from '@leastwise/peer'
+import { resolveDataDirectory } from '@leastwise/storage/directory/adopt-directory.ts'
+import { retryUntilDirectoryFree } from '@leastwise/storage/directory/wait-for-directory.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import type { IdentityStore, NodeStorage } from '../settings/node-storage.ts'
 import type { NodePrograms } from '../tasks/program-port.ts'

@@ -1,4 +1,5 @@
-import { type EvictionView, noEvictions, showsRestore } from '@leastwise/identity/internal'
+import { type EvictionView, noEvictions } from '@leastwise/membership/eviction/eviction-view.ts'
+import { showsRestore } from '@leastwise/swarm/restored-managers/skipped-numbers.ts'
 import type { IdentityState } from '../settings/node-storage.ts'
 
 /**

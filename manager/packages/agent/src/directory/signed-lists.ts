@@ -1,8 +1,8 @@
 import { constants, existsSync, rmSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { replaceAtomically } from '@leastwise/base/node'
-import { systemFiles } from '@leastwise/identity/node/internal'
+import { replaceAtomically } from '@leastwise/base/node/replace-atomically.ts'
+import { systemFiles } from '@leastwise/mtls/key-file/files.ts'
 import type { IdentityState } from '../settings/node-storage.ts'
 
 /** A node offers a megabyte of lists, which is this much in Base64. The file is cut to this size when it has doubled. */

@@ -1,5 +1,5 @@
 import { looksLikeSetting } from '@leastwise/contract'
-import type { Secret } from '@leastwise/secrets/internal'
+import type { Secret } from '@leastwise/secrets/secret.ts'
 
 /** A value that a node holds, with the name of its secret. The files of an identity have none. */
 export interface NamedValue {

@@ -1,5 +1,5 @@
 import { MAX_TASK_MESSAGE_CHARS, truncateTaskMessage } from '@leastwise/contract'
-import type { Secret } from '@leastwise/secrets/internal'
+import type { Secret } from '@leastwise/secrets/secret.ts'
 import { type HeldValues, NO_HELD_VALUES } from './held-values.ts'
 import { listUnescapedViews } from './unescaped-views.ts'
 

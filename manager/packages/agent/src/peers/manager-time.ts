@@ -1,6 +1,6 @@
 import { type Clock, createDeadline, createNotifier, createStepDetector, readMonotonic } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
-import { type ClockSkew, certainSkewMs } from '@leastwise/identity/internal'
+import { type ClockSkew, certainSkewMs } from '@leastwise/membership/renewal/skew.ts'
 import { type HeldTicket, isTimeTicket, type SignerClock } from '@leastwise/peer'
 
 /** How long a node that has just started waits for the manager's time. */

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { isUint8Array } from 'node:util/types'
-import { MAX_EVICTION_VIEW_BYTES } from '@leastwise/identity/internal'
+import { MAX_EVICTION_VIEW_BYTES } from '@leastwise/membership/eviction/view-codec.ts'
 
 // The size of a frame header. A frame consists of the length of its JSON (4 bytes), the length of its binary data (4
 // bytes), the JSON, and the binary data. Keys and secrets are sent only in the binary data, because a string cannot be

@@ -1,6 +1,6 @@
 import { createBackoff, createDeadline } from '@leastwise/base'
 import { asError, errorCodeOf, toPublicError } from '@leastwise/contract'
-import { SecretsError } from '@leastwise/secrets/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { GrantAccess } from '../secrets/granted-files.ts'
 import type { HeldValue } from '../secrets/granted-values.ts'
 import type { NodeValues } from '../secrets/node-values.ts'

@@ -1,4 +1,4 @@
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { errorCodeOf } from '@leastwise/contract'
 import type { GrantAccess } from '../secrets/granted-files.ts'
 import { type AddProgram, shareReceipts } from '../secrets/shared-receipts.ts'

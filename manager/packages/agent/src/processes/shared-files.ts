@@ -1,6 +1,6 @@
 import { createNotifier, joinSignals } from '@leastwise/base'
 import { errorCodeOf } from '@leastwise/contract'
-import { Secret } from '@leastwise/secrets/internal'
+import { Secret } from '@leastwise/secrets/secret.ts'
 import { type GrantAccess, type GrantedFileValues, openGrantedFileValues } from '../secrets/granted-files.ts'
 import type { NodeValues } from '../secrets/node-values.ts'
 import { createSecretReporter } from '../secrets/secret-reports.ts'

@@ -1,5 +1,5 @@
 import { formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { Repository } from '@leastwise/trust'
 import { openReaderKey, type ReaderKey } from '@leastwise/trust/node'

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import { Secret, type SecretReader } from '@leastwise/secrets/internal'
+import type { SecretReader } from '@leastwise/secrets/ports.ts'
+import { Secret } from '@leastwise/secrets/secret.ts'
 import { stripRotationSuffix } from '../secrets/task-contents.ts'
 import type { ValueVerifier } from './value-verifier.ts'
 

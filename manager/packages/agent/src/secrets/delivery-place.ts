@@ -1,5 +1,6 @@
-import type { ExchangeableMount } from '@leastwise/secrets/internal'
-import type { IsolationCapabilities, TmpfsMount } from '@leastwise/secrets/node/internal'
+import type { TmpfsMount } from '@leastwise/secrets/node/tmpfs/tmpfs-mount.ts'
+import type { ExchangeableMount } from '@leastwise/secrets/ports.ts'
+import type { IsolationCapabilities } from '@leastwise/worker/isolation/isolation-capabilities.ts'
 
 /** The file system on which tasks find their secret files. */
 export type DeliveryMount = ExchangeableMount & Pick<TmpfsMount, 'remove' | 'root'>

@@ -1,5 +1,5 @@
 import { createDeadline } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 
 /** How long a closing node tries to tell its manager how its tasks have ended, or that it no longer uses its secrets. */
 const FINAL_REPORT_TIMEOUT_MS = 2_000

@@ -1,6 +1,6 @@
 import { type Notifier, raceJobs } from '@leastwise/base'
 import { asError, errorCodeOf } from '@leastwise/contract'
-import { SecretsError } from '@leastwise/secrets/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { TaskFileValues } from '../identities/identity-renewer.ts'
 import type { GrantedSecretStore, GrantedValue } from './granted-values.ts'
 import type { SecretReporter } from './secret-reports.ts'

@@ -1,4 +1,6 @@
-import { type Placeholder, renderTemplate, type Secret, type Template } from '@leastwise/secrets/internal'
+import { renderTemplate } from '@leastwise/contract/secrets/templates/template.ts'
+import type { Secret } from '@leastwise/secrets/secret.ts'
+import type { Placeholder, Template } from '@leastwise/secrets/templates/placeholder.ts'
 import { isIdentityFileId } from '../identities/identity-files.ts'
 import { formIdOf, type SecretValuePool } from './shared-values.ts'
 import { withoutTrailingLineBreaks } from './task-environment.ts'

@@ -1,7 +1,7 @@
 import { type Clock, createBackoff } from '@leastwise/base'
 import { type AnnounceNodeEvent, createSharedAbortController, toPublicError } from '@leastwise/contract'
-import { withdraw } from '@leastwise/secrets/internal'
-import type { TmpfsMount } from '@leastwise/secrets/node/internal'
+import { withdraw } from '@leastwise/secrets/delivery/delivery.ts'
+import type { TmpfsMount } from '@leastwise/secrets/node/tmpfs/tmpfs-mount.ts'
 
 const FIRST_RETRY_PAUSE_MS = 100
 const MAX_RETRY_PAUSE_MS = 60_000

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Secret } from '@leastwise/secrets/internal'
-import type { RunningTask } from '@leastwise/secrets/node/internal'
+import type { Secret } from '@leastwise/secrets/secret.ts'
+import type { RunningTask } from '@leastwise/worker/processes/start-task.ts'
 import type { TaskSecrets, VersionsBySecretId } from './task-secrets.ts'
 
 /**

@@ -8,7 +8,8 @@ import {
   refuseUndefinedOptions,
   validateOptions,
 } from '@leastwise/contract'
-import { type Secret, SecretsError } from '@leastwise/secrets/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import type { Secret } from '@leastwise/secrets/secret.ts'
 import type { GrantedNames } from './granted-names.ts'
 import type { GrantedSecretStore } from './granted-values.ts'
 import {

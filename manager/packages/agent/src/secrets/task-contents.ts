@@ -1,14 +1,11 @@
 import { warnOnce } from '@leastwise/contract'
-import {
-  type DeliveryPlan,
-  filesOf,
-  MAX_TARGET_BYTES,
-  renderTemplate,
-  type Secret,
-  type SecretFile,
-  SecretsError,
-  type Template,
-} from '@leastwise/secrets/internal'
+import { filesOf, renderTemplate } from '@leastwise/contract/secrets/templates/template.ts'
+import type { DeliveryPlan } from '@leastwise/secrets/delivery/delivery-plan.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import type { SecretFile } from '@leastwise/secrets/ports.ts'
+import { MAX_TARGET_BYTES } from '@leastwise/secrets/reference.ts'
+import type { Secret } from '@leastwise/secrets/secret.ts'
+import type { Template } from '@leastwise/secrets/templates/placeholder.ts'
 
 /** One version of a secret. */
 export interface VersionedSecretValue {

@@ -1,5 +1,7 @@
 import { ClusterError } from '@leastwise/contract'
-import { filesOf, renderTemplate, Secret, type Template } from '@leastwise/secrets/internal'
+import { filesOf, renderTemplate } from '@leastwise/contract/secrets/templates/template.ts'
+import { Secret } from '@leastwise/secrets/secret.ts'
+import type { Template } from '@leastwise/secrets/templates/placeholder.ts'
 
 /** The directory of secrets in a container. Environment variables refer to secret files by this path. */
 const CONTAINER_SECRETS_DIRECTORY = '/run/secrets/'

@@ -1,12 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
-import {
-  type DeliveryPlan,
-  type Secret,
-  type SecretFile,
-  type SecretReader,
-  SecretsError,
-  type Template,
-} from '@leastwise/secrets/internal'
+import type { DeliveryPlan } from '@leastwise/secrets/delivery/delivery-plan.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import type { SecretFile, SecretReader } from '@leastwise/secrets/ports.ts'
+import type { Secret } from '@leastwise/secrets/secret.ts'
+import type { Template } from '@leastwise/secrets/templates/placeholder.ts'
 import type { DeliveryMount } from './delivery-place.ts'
 import { createMaskedValueStore } from './printable-values.ts'
 import { type SecretValuePool, secretValuePoolOf } from './shared-values.ts'

@@ -1,5 +1,5 @@
 import { formatTimeLimit, TIME_LIMIT_ERROR_TEXT, WORKER_STOPPED_ERROR_TEXT } from '@leastwise/contract'
-import type { TaskExit } from '@leastwise/secrets/node/internal'
+import type { TaskExit } from '@leastwise/worker/processes/start-task.ts'
 import type { TaskEnd } from './task-history.ts'
 
 /** How the program or the function of a task ended. */

@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { replaceAtomically, syncDirectory } from '@leastwise/base/node'
+import { replaceAtomically, syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
 import { ClusterError, errorCodeOf, translateFileSystemError } from '@leastwise/contract'
 import { isBarredFromService, type Repository } from '@leastwise/trust'
 

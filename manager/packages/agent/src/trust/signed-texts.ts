@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { parseTemplateSource, parseVariableValue } from '@leastwise/contract'
-import type { Template } from '@leastwise/secrets/internal'
+import type { Template } from '@leastwise/secrets/templates/placeholder.ts'
 import { type ExactFields, type Repository, type Task as SignedTask, signedFieldsFor } from '@leastwise/trust'
 import type { TaskFieldsToVerify } from './task-fields.ts'
 

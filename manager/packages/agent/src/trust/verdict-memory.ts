@@ -1,7 +1,7 @@
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { replaceAtomically } from '@leastwise/base/node'
+import { replaceAtomically } from '@leastwise/base/node/replace-atomically.ts'
 import type { ImageSignatures } from '@leastwise/trust'
 import type { KeptSignature } from '@leastwise/trust/node/images'
 

@@ -1,4 +1,3 @@
-import { quoteForShell } from '@leastwise/base'
 import {
   ClusterError,
   createJoinRule,
@@ -9,6 +8,7 @@ import {
   listJoinRules,
   removeJoinRule,
 } from '@leastwise/contract'
+import { quoteForShell } from '@leastwise/contract/system/quote-for-shell.ts'
 import { type OperatorCommand, readStringOption } from '../flags/command.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
 

@@ -1,4 +1,3 @@
-import { quoteForShell } from '@leastwise/base'
 import {
   demoteNode,
   dismissRestore,
@@ -17,6 +16,7 @@ import {
   type UnpinningAnswer,
   undrainNode,
 } from '@leastwise/contract'
+import { quoteForShell } from '@leastwise/contract/system/quote-for-shell.ts'
 import type { OperatorCommand } from '../flags/command.ts'
 import { formatNodeDetails, formatNodes } from '../output/node-table.ts'
 import { formatRemainingSteps } from '../output/remaining-steps.ts'

@@ -1,4 +1,5 @@
-import { systemClock, systemRandom } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import { ClusterError, followSecretRotation, type RotationEnd, type SecretRotation } from '@leastwise/contract'
 import type { RotateSecretOptions } from '@leastwise/operator/rotate-secret'
 import { type ClientSideCall, type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'

@@ -16,7 +16,7 @@ import {
   updateSecret,
   type VersionHolders,
 } from '@leastwise/contract'
-import type { Reach } from '@leastwise/secrets/internal'
+import type { Reach } from '@leastwise/secrets/catalogue/reach.ts'
 import { type OperatorCommand, type ParsedArguments, readListOption } from '../flags/command.ts'
 import { describeHealthCondition } from '../output/condition-in-words.ts'
 import { formatFieldList, formatTable } from '../output/table.ts'

@@ -1,4 +1,3 @@
-import { quoteForShell } from '@leastwise/base'
 import {
   ClusterError,
   formatDuration,
@@ -17,6 +16,7 @@ import {
   TIME_LIMIT_ERROR_TEXT,
   WORKER_STOPPED_ERROR_TEXT,
 } from '@leastwise/contract'
+import { quoteForShell } from '@leastwise/contract/system/quote-for-shell.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { completeTaskInputOrSignedWork, SIGNED_WORK_FLAGS } from '../flags/work-flags.ts'
 import { formatFieldList, formatHostName } from '../output/table.ts'

@@ -1,4 +1,3 @@
-import { quoteForShell } from '@leastwise/base'
 import {
   createToken,
   formatDuration,
@@ -9,6 +8,7 @@ import {
   rotateToken,
   type TokenAnswer,
 } from '@leastwise/contract'
+import { quoteForShell } from '@leastwise/contract/system/quote-for-shell.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 

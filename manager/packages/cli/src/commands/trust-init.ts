@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs'
 import { appendFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { holdDirectory, replaceAtomically, syncDirectory } from '@leastwise/base/node'
+import { replaceAtomically, syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/internal'
+import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { holdDirectory } from '@leastwise/storage/directory/hold-directory.ts'
 import { createAgeKey, createPublisher, openPublisher, type PublisherOptions } from '@leastwise/trust/node'
 
 /** Git must take no private key, and must not convert the line ends of files whose digests are signed. */

@@ -1,6 +1,6 @@
 import { ClusterError, formatPrivateKey } from '@leastwise/contract'
+import { acceptRolledBackLog } from '@leastwise/log/anchor/anchoring.ts'
 import type { EtcdLogOptions } from '@leastwise/manager'
-import { acceptRolledBackLog } from '@leastwise/raftlog/internal'
 import { readAcceptedRollbackEpoch } from './anchor-flags.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 import { readPemOption, readPrivateKeyOption } from './file-flags.ts'

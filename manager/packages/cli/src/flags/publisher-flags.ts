@@ -1,6 +1,6 @@
 import { ClusterError, parseDuration, toPublicError, warnOnce } from '@leastwise/contract'
-import { clearWrapper } from '@leastwise/identity/node/internal'
-import { passphraseWrapper } from '@leastwise/raftlog/node/internal'
+import { clearWrapper } from '@leastwise/mtls/key-file/key-file.ts'
+import { passphraseWrapper } from '@leastwise/raftlog/node/passphrase.ts'
 import { checkRegistryLogins, findRegistryLogin } from '@leastwise/runner'
 import { parseImage } from '@leastwise/trust'
 import type { Credentials, PublisherOptions } from '@leastwise/trust/node'

@@ -1,5 +1,5 @@
-import { quoteForShell } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
+import { quoteForShell } from '@leastwise/contract/system/quote-for-shell.ts'
 
 /** The fields of an answer that scripts put into another command. */
 const WORD_FIELDS = ['id', 'token', 'unlockKey'] as const

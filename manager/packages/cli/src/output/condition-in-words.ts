@@ -1,5 +1,5 @@
-import { quoteForShell } from '@leastwise/base'
 import type { Condition } from '@leastwise/contract'
+import { quoteForShell } from '@leastwise/contract/system/quote-for-shell.ts'
 import type { OutputStyle } from '../flags/command.ts'
 
 type Style = Pick<OutputStyle, 'instant'>

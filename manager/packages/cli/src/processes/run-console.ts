@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http'
 import type { Writable } from 'node:stream'
 import { whenAborted } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { type ConsoleManager, createConsole } from '@leastwise/console'
 import { ClusterError, toTerminalSafeJson } from '@leastwise/contract'
 import { listenOnAddress } from '@leastwise/manager'

@@ -1,5 +1,4 @@
 import { ClusterError, parseHostAndPort } from '@leastwise/contract'
-import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/internal'
 import {
   connectOrThrowUsageError,
   type ExternalRootKeyLocation,
@@ -12,6 +11,7 @@ import {
   resolveManagerOptions,
   startManager,
 } from '@leastwise/manager'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/swarm/node/bind-guard/bind-guard.ts'
 import { readRollbackAnchorFlags } from '../flags/anchor-flags.ts'
 import { describeUsageProblem, type ParsedArguments, readListOption, readStringOption } from '../flags/command.ts'
 import { readEtcdFlags } from '../flags/etcd-flags.ts'

@@ -1,3 +1,3 @@
+export { acceptRolledBackLog } from '@leastwise/log/anchor/anchoring.ts'
 export { type EtcdLogOptions, etcdLog } from '@leastwise/manager'
-export { acceptRolledBackLog } from '@leastwise/raftlog/internal'
 export { allowClearText } from '@leastwise/raftlog-etcd/node'

@@ -1,6 +1,8 @@
 // The exports of the tarball `@leastwise/manager`: all that `leastwise` offers to the host of a manager.
 export { CLUSTER_ERROR_CODES, ClusterError, keepDebuggerShut } from '@leastwise/contract'
-export { checkStore, dangerouslyExposeManagerToTheInternet, memoryStore } from '@leastwise/identity/node/internal'
+export { checkStore } from '@leastwise/storage/stores/check-store.ts'
+export { memoryStore } from '@leastwise/storage/stores/store.ts'
+export { dangerouslyExposeManagerToTheInternet } from '@leastwise/swarm/node/bind-guard/bind-guard.ts'
 export * from '../etcd/index.ts'
 export type * from '../index.ts'
 export { openManager, restoreManager, verifyAudit, verifyReceipts } from '../opening.ts'

@@ -1,2 +1,3 @@
-export { checkStore, createManualClock, type ManualClock } from '@leastwise/identity/node/internal'
+export { createManualClock, type ManualClock } from '@leastwise/base/node/manual-clock.ts'
+export { checkStore } from '@leastwise/storage/stores/check-store.ts'
 export { createTestbed, type Testbed } from './testbed.ts'

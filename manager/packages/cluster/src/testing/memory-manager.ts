@@ -1,4 +1,3 @@
-import { clearWrapper, type Files, openKeyFile } from '@leastwise/identity/node/internal'
 import {
   createFileEngine,
   createManagerKeys,
@@ -15,7 +14,11 @@ import {
   recordRestore,
   type UnlockedManager,
 } from '@leastwise/manager'
-import { type KeyWrapper, memoryLog, type SealedLog } from '@leastwise/raftlog/internal'
+import type { Files } from '@leastwise/mtls/key-file/files.ts'
+import { clearWrapper, openKeyFile } from '@leastwise/mtls/key-file/key-file.ts'
+import { memoryLog } from '@leastwise/raftlog/contract/memory-log.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import type { KeyWrapper } from '@leastwise/raftlog/ports.ts'
 
 /** The state of a manager that has no data directory. */
 export interface InMemoryManagerStorage {

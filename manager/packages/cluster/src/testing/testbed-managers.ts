@@ -1,6 +1,5 @@
 import { resolve } from 'node:path'
 import type { Clock } from '@leastwise/base'
-import { retryUntilDirectoryFree } from '@leastwise/base/node'
 import { asError, createEventStream, errorCodeOf, type ManagerAnnouncement } from '@leastwise/contract'
 import {
   checkMayFoundCluster,
@@ -19,6 +18,7 @@ import {
   withFirstKeyWrapper,
 } from '@leastwise/manager'
 import { type Manager, toPublicManager, translateWrongKeyError } from '@leastwise/manager/open-manager'
+import { retryUntilDirectoryFree } from '@leastwise/storage/directory/wait-for-directory.ts'
 import type { openManager } from '../opening.ts'
 import { createClusterInMemory, type InMemoryManagerStorage } from './memory-manager.ts'
 import type { createMemoryNetwork } from './memory-network.ts'

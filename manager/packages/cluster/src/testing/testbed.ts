@@ -9,7 +9,6 @@ import {
   validateNodeOptions,
 } from '@leastwise/agent'
 import { joinSignals } from '@leastwise/base'
-import { retryUntilDirectoryFree } from '@leastwise/base/node'
 import {
   ClusterError,
   checkArgument,
@@ -18,6 +17,7 @@ import {
   validateOptions,
 } from '@leastwise/contract'
 import type { Node } from '@leastwise/runner/open-node'
+import { retryUntilDirectoryFree } from '@leastwise/storage/directory/wait-for-directory.ts'
 import type { openManager, openNode } from '../opening.ts'
 import type { InMemoryManagerStorage } from './memory-manager.ts'
 import { createMemoryNetwork, type NodeConnections, refuseStreams } from './memory-network.ts'

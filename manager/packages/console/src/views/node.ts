@@ -1,5 +1,5 @@
 import { formatHex } from '@leastwise/base'
-import { toX509Certificate } from '@leastwise/identity/x509'
+import { toX509Certificate } from '@leastwise/identity/x509/views.ts'
 import { formatDuration } from '../html/format.ts'
 import { renderList } from '../html/list.ts'
 import { type Content, html, joinContent } from '../html/markup.ts'

@@ -1,4 +1,4 @@
-import type { RotationPlan } from '@leastwise/identity/internal'
+import type { RotationPlan } from '@leastwise/membership/rotation/plan.ts'
 
 export interface CaAnswer {
   readonly clusterId: string

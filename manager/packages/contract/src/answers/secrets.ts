@@ -1,4 +1,5 @@
-import type { Reach, SecretVersion } from '@leastwise/secrets/internal'
+import type { SecretVersion } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import type { Reach } from '@leastwise/secrets/catalogue/reach.ts'
 import type { Grantee } from '../secrets/grantee.ts'
 import type { Condition } from './condition.ts'
 

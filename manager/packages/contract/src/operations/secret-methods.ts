@@ -1,4 +1,4 @@
-import type { SecretVersion } from '@leastwise/secrets/internal'
+import type { SecretVersion } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { SecretAnswer, SecretDetails, SecretExplained } from '../answers/secrets.ts'
 import { joinJsonLines, type OperationCaller, type Place, type Reading } from '../calls/caller.ts'
 import { MAX_ENV_FILE_BYTES } from '../calls/wire-form.ts'

@@ -1,4 +1,4 @@
-import type { SecretVersion } from '@leastwise/secrets/internal'
+import type { SecretVersion } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { RemovalAnswer } from '../answers/common.ts'
 import type { SecretAnswer, SecretDetails, SecretExplained } from '../answers/secrets.ts'
 import {

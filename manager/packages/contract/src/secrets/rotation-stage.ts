@@ -1,4 +1,4 @@
-import type { SecretVersion } from '@leastwise/secrets/internal'
+import type { SecretVersion } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 
 /** The progress of a secret's rotation. */
 export interface SecretRotationStage {

@@ -1,8 +1,8 @@
+import type { DirectoryOwnerKind } from '@leastwise/storage/directory/adopt-directory.ts'
 import {
-  type DirectoryOwnerKind,
   prepareDataDirectory as prepare,
   translateFileSystemError as translate,
-} from '@leastwise/base/node'
+} from '@leastwise/storage/directory/data-directory.ts'
 import { ClusterError } from '../errors.ts'
 
 /** Turns an operating system's error about a path into a {@link ClusterError}. The original becomes the cause. */

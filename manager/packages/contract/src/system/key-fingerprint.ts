@@ -1,4 +1,4 @@
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 
 /** Whether a string is a SHA-256 digest in hex. */
 export const isFingerprint = (text: string): boolean => /^[0-9a-f]{64}$/i.test(text)

@@ -1,5 +1,5 @@
 import { closeSync, fsyncSync, openSync, type Stats, statSync, writeSync } from 'node:fs'
-import { hasModeBits, isWindows } from '@leastwise/base/node'
+import { hasModeBits, isWindows } from '@leastwise/base/node/platform.ts'
 import { ClusterError, errorCodeOf } from '../errors.ts'
 import { readUnlessLarger } from './read-file.ts'
 import { acceptKeyModeSetByMount, restrictKeyPermissionsInVolume } from './volumes/mounted-key.ts'

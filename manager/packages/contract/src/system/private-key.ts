@@ -1,5 +1,6 @@
 import { createPrivateKey } from 'node:crypto'
-import { IdentityError, pemInFile } from '@leastwise/identity/internal'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { pemInFile } from '@leastwise/identity/pem/pem-file.ts'
 import { ClusterError } from '../errors.ts'
 
 /**

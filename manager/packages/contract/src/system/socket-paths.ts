@@ -1,5 +1,6 @@
 import { join } from 'node:path'
-import { isWindows, resolveDataDirectory } from '@leastwise/base/node'
+import { isWindows } from '@leastwise/base/node/platform.ts'
+import { resolveDataDirectory } from '@leastwise/storage/directory/adopt-directory.ts'
 import { ClusterError } from '../errors.ts'
 
 /**

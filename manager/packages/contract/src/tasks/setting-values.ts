@@ -1,4 +1,4 @@
-import type { Secret } from '@leastwise/secrets/internal'
+import type { Secret } from '@leastwise/secrets/secret.ts'
 
 /** `phrase` is several words, and `dated` is words and a year. Each may be a passphrase or a name. */
 type ValueForm = 'dated' | 'other' | 'phrase' | 'setting'

@@ -1,16 +1,13 @@
 import { basename, dirname } from 'node:path/posix'
-import {
-  checkFiles,
-  DEFAULT_FILE_MODE,
-  filesOf,
-  parseTemplate,
-  SecretsError,
-  type Template,
-  type TemplateFormat,
-} from '@leastwise/secrets/internal'
+import { checkFiles } from '@leastwise/secrets/delivery/delivery-plan.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { DEFAULT_FILE_MODE } from '@leastwise/secrets/reference.ts'
+import type { Template } from '@leastwise/secrets/templates/placeholder.ts'
 import type { TemplateSource } from '../calls/field-kinds.ts'
 import { ClusterError } from '../errors.ts'
 import type { TaskRequest } from '../operations/tasks.ts'
+import { parseTemplate, type TemplateFormat } from '../secrets/templates/parse-template.ts'
+import { filesOf } from '../secrets/templates/template.ts'
 import { identityInEnvVarError } from './task-identity.ts'
 
 /** The default format of a template, by its file extension. */

@@ -6,10 +6,10 @@ import {
   type ManagerAnnouncement,
   type OperatorRights,
 } from '@leastwise/contract'
-import { trustBundleOf } from '@leastwise/identity/internal'
+import { trustBundleOf } from '@leastwise/membership/rotation/bundles.ts'
 import { createManagerMethods, type ManagerCalls } from '@leastwise/operator'
 import type { ServiceTls } from '@leastwise/peer'
-import { RaftLogError } from '@leastwise/raftlog/internal'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { ManagerHttp } from '../server/manager-http.ts'
 import { type ManagerOptions, validateManagerOptions } from '../settings/manager-options.ts'
 import { resolveManagerOptions } from '../settings/manager-settings.ts'

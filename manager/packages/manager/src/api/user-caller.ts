@@ -5,7 +5,7 @@ import {
   refuseUndefinedRights,
   validateOptions,
 } from '@leastwise/contract'
-import { MAX_OPERATOR_NAME_LENGTH } from '@leastwise/identity/internal'
+import { MAX_OPERATOR_NAME_LENGTH } from '@leastwise/membership/operator/operators.ts'
 import { type Caller, showParts } from '../operations/caller-check.ts'
 import { limitCaller } from '../operations/rights/limit-caller.ts'
 import type { ClusterState } from '../state/cluster-state.ts'

@@ -1,14 +1,13 @@
-import {
-  createCsr,
-  DEFAULT_LIFETIME_MS,
-  formatCertificateChain,
-  localAuthority,
-  openAuthority,
-  parseClusterId,
-  parseNodeId,
-} from '@leastwise/identity/internal'
-import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@leastwise/identity/node/internal'
-import { createId, hashPublicKey } from '@leastwise/tokens/internal'
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
+import { localAuthority } from '@leastwise/external/ca/signing-authority.ts'
+import { parseClusterId, parseNodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { openAuthority } from '@leastwise/identity/issuing/authority.ts'
+import { DEFAULT_LIFETIME_MS } from '@leastwise/identity/issuing/lifetime.ts'
+import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
+import { createCsr } from '@leastwise/identity/request/csr.ts'
+import { formatCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { createId } from '@leastwise/tokens/id.ts'
+import { hashPublicKey } from '@leastwise/tokens/token-hash.ts'
 import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import { issuingAuthorityPartsOf, systemCrypto } from '../ca/root/local-issuer.ts'
 import { createRootCa } from '../ca/root/new-root.ts'

@@ -1,4 +1,4 @@
-import { RaftLogError } from '@leastwise/raftlog/internal'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 
 /**
  * Rethrows an error from opening a log. If the rollback anchor refused the log, the message also names the option that

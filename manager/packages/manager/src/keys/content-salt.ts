@@ -1,4 +1,5 @@
-import { nodeCipherSuite, systemRandom } from '@leastwise/raftlog/node/internal'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
 
 const SALT_BYTES = 32
 

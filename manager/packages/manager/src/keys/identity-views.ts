@@ -1,6 +1,7 @@
 import { ClusterError } from '@leastwise/contract'
-import { parseCertificateChain } from '@leastwise/identity/internal'
-import type { ClientIdentity, TlsIdentity } from '@leastwise/identity/node/internal'
+import type { ClientIdentity } from '@leastwise/external/ca/https-post.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
 
 export const certificateValidityOf = ({

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
-import { type DerivedKeyWrapper, derivedKeyWrapper } from '@leastwise/raftlog/internal'
-import { parseUnlockKey, type UnlockKey } from '@leastwise/tokens/internal'
-import { systemRandom } from '@leastwise/tokens/node/internal'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { type DerivedKeyWrapper, derivedKeyWrapper } from '@leastwise/log/keys/derived-wrapper.ts'
+import { parseUnlockKey, type UnlockKey } from '@leastwise/tokens/unlock-key.ts'
 
 // Uses the one-shot `hash` function, because a hash object would keep its last block of input in memory until garbage
 // collection.

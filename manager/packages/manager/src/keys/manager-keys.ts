@@ -1,8 +1,9 @@
 import { createSerialQueue, unwrapOwnKey } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
-import type { KeyWrapper } from '@leastwise/identity/internal'
-import type { KeyFile, KeyFileContent } from '@leastwise/identity/node/internal'
-import type { KeyStore } from '@leastwise/raftlog/internal'
+import type { KeyWrapper } from '@leastwise/identity/ports.ts'
+import type { KeyFile } from '@leastwise/mtls/key-file/key-file.ts'
+import type { KeyFileContent } from '@leastwise/mtls/key-file/key-file-content.ts'
+import type { KeyStore } from '@leastwise/raftlog/ports.ts'
 
 /** The name of the key file entry that holds the log's encrypted data keys. */
 export const LOG_KEYRING_NAME = 'raftlog'

@@ -7,7 +7,9 @@ import {
   type ReceiptsFileSignature,
   toTerminalSafeJson,
 } from '@leastwise/contract'
-import { type ClusterId, IdentityError, parseClusterId, pemInFile } from '@leastwise/identity/internal'
+import { type ClusterId, parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { pemInFile } from '@leastwise/identity/pem/pem-file.ts'
 import { encodePlainData } from '../state/log/plain-data.ts'
 import { MAX_AUDIT_RECORDS } from '../state/parts/audit-trail.ts'
 import type { ManagerIdentity } from './manager-keys.ts'

@@ -1,16 +1,13 @@
-import {
-  type Certificate,
-  type ClusterId,
-  IdentityError,
-  member,
-  type PeerIdentity,
-  parseCertificateChain,
-  parseClusterId,
-  parseTrustBundle,
-  trustBundleOf,
-  verifyPeer,
-} from '@leastwise/identity/internal'
-import { openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { type ClusterId, parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { openSigner, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
+import { type PeerIdentity, verifyPeer } from '@leastwise/identity/verifying/verify.ts'
+import { member } from '@leastwise/membership/membership/member-authorizer.ts'
+import { trustBundleOf } from '@leastwise/membership/rotation/bundles.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { SignedStatement } from '../state/parts/issuer-list.ts'
 import type { ManagerIdentity } from './manager-keys.ts'

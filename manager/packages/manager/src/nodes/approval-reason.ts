@@ -1,10 +1,7 @@
-import {
-  IdentityError,
-  listRecoveryClaims,
-  type NodeRecord,
-  nodeOf,
-  recoveryClaimOf,
-} from '@leastwise/identity/internal'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import { listRecoveryClaims, recoveryClaimOf } from '@leastwise/membership/recovery/recoveries.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { buildSuspensionMarks, suspensionTimeOf } from '../state/restore-marks.ts'
 

@@ -1,7 +1,11 @@
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
 import type { NewTokenAnswer } from '@leastwise/contract'
-import type { Zone } from '@leastwise/identity/internal'
-import { createId, createJoinToken, hashTokenSecret, type Role, trustDigestOf } from '@leastwise/tokens/internal'
-import { systemDigest, systemRandom } from '@leastwise/tokens/node/internal'
+import type { Zone } from '@leastwise/identity/certificate/zone.ts'
+import { createId } from '@leastwise/tokens/id.ts'
+import { createJoinToken } from '@leastwise/tokens/join-token.ts'
+import type { Role } from '@leastwise/tokens/registry/state.ts'
+import { hashTokenSecret } from '@leastwise/tokens/token-hash.ts'
+import { trustDigestOf } from '@leastwise/tokens/trust-digest.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 
 export interface TokenRequest {

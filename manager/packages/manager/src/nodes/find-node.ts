@@ -1,12 +1,8 @@
 import { ClusterError } from '@leastwise/contract'
-import {
-  changedNodes,
-  membership as life,
-  listNodes,
-  type NodeRecord,
-  nodeOf,
-  type Role,
-} from '@leastwise/identity/internal'
+import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import { membership as life } from '@leastwise/membership/membership/membership.ts'
+import { changedNodes, listNodes, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
 import { wordedError } from '../state/wording/error-wording.ts'

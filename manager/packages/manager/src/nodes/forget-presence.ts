@@ -1,4 +1,4 @@
-import { changedNodes, type Membership, nodeOf } from '@leastwise/identity/internal'
+import { changedNodes, type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { watchMembers } from './watch-members.ts'

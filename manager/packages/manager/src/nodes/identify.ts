@@ -1,19 +1,16 @@
 import type { TLSSocket } from 'node:tls'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { errorCodeOf } from '@leastwise/contract'
-import {
-  type Authorizer,
-  type Certificate,
-  type ClusterId,
-  IdentityError,
-  issuersOf,
-  nodeOf,
-  type PeerIdentity,
-  parseCertificate,
-  parseCertificateChain,
-  parseNodeSubject,
-  verifyPeerSync,
-} from '@leastwise/identity/internal'
-import { type PeerTrust, peerOf, systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { type ClusterId, parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import type { Authorizer } from '@leastwise/identity/verifying/authorizer.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { type PeerIdentity, verifyPeerSync } from '@leastwise/identity/verifying/verify.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { issuersOf } from '@leastwise/membership/rotation/bundles.ts'
+import { type PeerTrust, peerOf } from '@leastwise/mtls/tls/peer-of.ts'
 import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { spiffeIdOfNode } from '../state/parts/trust-domain.ts'

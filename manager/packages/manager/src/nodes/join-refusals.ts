@@ -1,5 +1,5 @@
 import type { Condition, JoinRefusalReason, ManagerAnnouncement } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 
 /** The content of an event `join-refused`. It has a `nodeId` if a renewal was refused. */

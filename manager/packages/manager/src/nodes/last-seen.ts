@@ -1,6 +1,6 @@
 import { createDeadline, createSerialQueue, whenAborted } from '@leastwise/base'
 import { createJob } from '@leastwise/contract'
-import { listNodes } from '@leastwise/identity/internal'
+import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
 import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import {

@@ -1,4 +1,5 @@
-import { membership, type PeerIdentity } from '@leastwise/identity/internal'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import { membership } from '@leastwise/membership/membership/membership.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import type { ClusterStore } from '../state/store.ts'
 

@@ -1,4 +1,6 @@
-import { type Certificate, type ClusterId, listNodes, parseNodeSubject } from '@leastwise/identity/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { type ClusterId, parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 
 /** Nodes retry much more often. */

@@ -1,16 +1,10 @@
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { errorCodeOf } from '@leastwise/contract'
-import {
-  type Authorizer,
-  allOf,
-  type ClusterId,
-  inCluster,
-  type Membership,
-  mayRenew,
-  member,
-  nodeOf,
-  type PeerIdentity,
-} from '@leastwise/identity/internal'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { type Authorizer, allOf, inCluster } from '@leastwise/identity/verifying/authorizer.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import { mayRenew, member } from '@leastwise/membership/membership/member-authorizer.ts'
+import { type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 
 /** Decides which peers may call, and which connections stay open. */
 export interface PeerAuthorization {

@@ -1,4 +1,5 @@
-import { type Certificate, rotationRootsOf, trustBundleOf } from '@leastwise/identity/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { rotationRootsOf, trustBundleOf } from '@leastwise/membership/rotation/bundles.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import type { ClusterStore } from '../state/store.ts'
 

@@ -1,4 +1,4 @@
-import type { Membership } from '@leastwise/identity/internal'
+import type { Membership } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { followUntilAborted } from '../state/follow-until.ts'
 import type { ClusterStore } from '../state/store.ts'

@@ -1,15 +1,9 @@
 import type { Clock } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { ClusterError } from '@leastwise/contract'
-import {
-  changedNodes,
-  createTrigger,
-  IdentityError,
-  isEvicted,
-  type Membership,
-  nodeOf,
-  type Trigger,
-} from '@leastwise/identity/internal'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { changedNodes, isEvicted, type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { createTrigger, type Trigger } from '@leastwise/membership/renewal/trigger.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { PeerAuthorization } from './peer-authorization.ts'
 import { watchMembers } from './watch-members.ts'

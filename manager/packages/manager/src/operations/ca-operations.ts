@@ -1,14 +1,12 @@
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { type CaAnswer, ClusterError, listIssuers, readBundle, readCa, signCrl } from '@leastwise/contract'
-import {
-  createCrl,
-  evictionsIn,
-  formatSpiffeBundle,
-  parseCertificate,
-  parseTrustBundle,
-  trustBundleOf,
-} from '@leastwise/identity/internal'
-import { trustDigestOf } from '@leastwise/tokens/internal'
-import { systemDigest } from '@leastwise/tokens/node/internal'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { formatSpiffeBundle } from '@leastwise/identity/federation/bundle.ts'
+import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
+import { createCrl } from '@leastwise/membership/eviction/crl.ts'
+import { evictionsIn } from '@leastwise/membership/eviction/eviction-book.ts'
+import { trustBundleOf } from '@leastwise/membership/rotation/bundles.ts'
+import { trustDigestOf } from '@leastwise/tokens/trust-digest.ts'
 import { openCurrentIssuer } from '../ca/root/local-issuer.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { lastRestoreTimeOf } from '../state/last-restore.ts'

@@ -8,7 +8,7 @@ import {
   type NewJoinRule,
   removeJoinRule,
 } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { joinAudienceOf } from '@leastwise/peer'
 import { buildJoinRule } from '../nodes/join-rules/define-rule.ts'
 import {

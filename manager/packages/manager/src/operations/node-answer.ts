@@ -1,6 +1,6 @@
 import type { NodeAnswer, NodeDetails } from '@leastwise/contract'
 import { VERSION } from '@leastwise/contract/version'
-import type { NodeRecord } from '@leastwise/identity/internal'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import { approvalReasonOf } from '../nodes/approval-reason.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import { joinRuleNodeOf } from '../state/parts/identity/join-rules.ts'

@@ -15,7 +15,8 @@ import {
   renewNode,
   undrainNode,
 } from '@leastwise/contract'
-import { evictionsIn, listEvictions, listNodes as nodesIn } from '@leastwise/identity/internal'
+import { evictionsIn } from '@leastwise/membership/eviction/eviction-book.ts'
+import { listEvictions, listNodes as nodesIn } from '@leastwise/membership/membership/membership-state.ts'
 import { pinKey, pinnedKeyReplacedFieldOf } from '../ca/issuing/pinned-key.ts'
 import { isSuspended, listSuspendedNodes } from '../nodes/approval-reason.ts'
 import { findNode } from '../nodes/find-node.ts'

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import {
   ClusterError,
   formatDuration,
@@ -8,19 +9,20 @@ import {
   type OperatorRights,
   removeOperator,
 } from '@leastwise/contract'
+import { parseNodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { pemInFile } from '@leastwise/identity/pem/pem-file.ts'
+import { parseCsr } from '@leastwise/identity/request/csr.ts'
 import {
   DEFAULT_OPERATOR_LIFETIME_MS,
-  IdentityError,
   MAX_OPERATOR_LIFETIME_MS,
+} from '@leastwise/membership/operator/issue-operator.ts'
+import {
   MAX_OPERATOR_NAME_LENGTH,
   type OperatorRecord,
   listOperators as operatorsIn,
-  parseCsr,
-  parseNodeId,
-  pemInFile,
-} from '@leastwise/identity/internal'
-import { systemRandom } from '@leastwise/identity/node/internal'
-import { createId } from '@leastwise/tokens/internal'
+} from '@leastwise/membership/operator/operators.ts'
+import { createId } from '@leastwise/tokens/id.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { makerOf } from '../state/parts/identity/makers.ts'

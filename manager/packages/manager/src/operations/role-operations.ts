@@ -1,5 +1,6 @@
 import { ClusterError, demoteNode, promoteNode, type RadiusStep, type RoleAnswer } from '@leastwise/contract'
-import { listNodes, type Role } from '@leastwise/identity/internal'
+import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { planRetirement } from '../state/incident-plans.ts'

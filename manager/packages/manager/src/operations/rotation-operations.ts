@@ -5,7 +5,8 @@ import {
   offerSecretValue,
   switchSecretValue,
 } from '@leastwise/contract'
-import { SecretsError, secretVersions } from '@leastwise/secrets/internal'
+import { secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import { checkSealing } from '../secrets/check-sealing.ts'
 import { findSecret } from '../secrets/find-secret.ts'
 import { newestSecretVersionOf } from '../secrets/node-readers.ts'

@@ -16,15 +16,15 @@ import {
   signReceipts,
   updateSecret,
 } from '@leastwise/contract'
+import type { SecretCatalogueCommand } from '@leastwise/secrets/catalogue/catalogue-commands.ts'
 import {
-  MAX_KEPT_VALUES,
-  reachOf,
-  type SecretCatalogueCommand,
   type SecretDetails,
   secretHasValue,
   listSecrets as secretsIn,
   secretVersions,
-} from '@leastwise/secrets/internal'
+} from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { reachOf } from '@leastwise/secrets/catalogue/reach.ts'
+import { MAX_KEPT_VALUES } from '@leastwise/secrets/limits.ts'
 import { generateSignedHistory } from '../keys/signed-history.ts'
 import { buildGrantSecretCommands, buildRevokeSecretCommands, findGrantTarget } from '../secrets/change-grants.ts'
 import { checkSealing } from '../secrets/check-sealing.ts'

@@ -1,5 +1,6 @@
 import { ClusterError, type ClusterSettingsAnswer, readSettings, updateSettings } from '@leastwise/contract'
-import { MAX_RECOVERY_GRACE_MS, overlongNodes } from '@leastwise/identity/internal'
+import { MAX_RECOVERY_GRACE_MS } from '@leastwise/membership/recovery/recoveries.ts'
+import { overlongNodes } from '@leastwise/membership/renewal/overlong.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'

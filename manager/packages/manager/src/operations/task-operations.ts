@@ -1,4 +1,5 @@
 import { valuesOfMap } from '@leastwise/base'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import {
   awaitTask,
   ClusterError,
@@ -13,9 +14,9 @@ import {
   type TaskRequest,
   type TaskWithNodeState,
 } from '@leastwise/contract'
-import { nodeOf, parseZone } from '@leastwise/identity/internal'
-import { createId } from '@leastwise/tokens/internal'
-import { systemRandom } from '@leastwise/tokens/node/internal'
+import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { createId } from '@leastwise/tokens/id.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterState } from '../state/cluster-state.ts'

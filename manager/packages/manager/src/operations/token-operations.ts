@@ -10,8 +10,9 @@ import {
   revokeToken,
   rotateToken,
 } from '@leastwise/contract'
-import { joinBundlesOf, parseZone } from '@leastwise/identity/internal'
-import { listTokens as tokensIn } from '@leastwise/tokens/internal'
+import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { joinBundlesOf } from '@leastwise/membership/rotation/bundles.ts'
+import { listTokens as tokensIn } from '@leastwise/tokens/registry/state.ts'
 import { prepareJoinToken } from '../nodes/create-token.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { createdByFieldOf } from '../state/parts/identity/makers.ts'

@@ -1,5 +1,6 @@
 import { approveNode, ClusterError, listWaitingNodes, type WaitingNodeAnswer } from '@leastwise/contract'
-import { listRecoveryClaims, nodeOf, recoveryClaimOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { listRecoveryClaims, recoveryClaimOf } from '@leastwise/membership/recovery/recoveries.ts'
 import { approvalReasonOf, isBlocked } from '../nodes/approval-reason.ts'
 import { findNode, MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
 import { buildReadmissionCommands, listWaitingAfterRestore, type WaitingNode } from '../nodes/restore/waiting-nodes.ts'

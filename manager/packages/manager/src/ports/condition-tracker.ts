@@ -1,5 +1,5 @@
 import type { Condition } from '@leastwise/contract'
-import type { SecretSummary } from '@leastwise/secrets/internal'
+import type { SecretSummary } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 
 /** Tracks the current health conditions (problems) of a manager. Each change of the list causes one event. */
 export interface HealthConditionTracker {

@@ -1,4 +1,8 @@
-import type { Csr, IssuingLoad, IssuingParts, MembershipCommand, SigningAuthority } from '@leastwise/identity/internal'
+import type { SigningAuthority } from '@leastwise/external/ca/signing-authority.ts'
+import type { Csr } from '@leastwise/identity/request/csr.ts'
+import type { MembershipCommand } from '@leastwise/membership/membership/membership-events.ts'
+import type { IssuingParts } from '@leastwise/membership/rotation/bundles.ts'
+import type { IssuingLoad } from '@leastwise/membership/rotation/rotation-messages.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 
 /** The command that admits a node. */

@@ -1,12 +1,10 @@
-import type {
-  AuthorityRoot,
-  Certificate,
-  CfsslUrl,
-  ExternalAuthority,
-  Signer,
-  SigningAuthority,
-} from '@leastwise/identity/internal'
-import type { ExternalCaOptions } from '@leastwise/identity/node/internal'
+import type { CfsslUrl } from '@leastwise/external/ca/cfssl-url.ts'
+import type { ExternalCaOptions } from '@leastwise/external/ca/connect-external-ca.ts'
+import type { ExternalAuthority } from '@leastwise/external/ca/external-authority.ts'
+import type { SigningAuthority } from '@leastwise/external/ca/signing-authority.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { Signer } from '@leastwise/identity/ports.ts'
+import type { AuthorityRoot } from '@leastwise/membership/rotation/rotation-state.ts'
 
 /** Signs with a root key that is not in the log: in a file, in an HSM, or at an external CA. */
 export interface RootSigner {

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import {
   ClusterError,
   errorCodeOf,
@@ -6,10 +7,10 @@ import {
   type OperationHandlerInput,
   type SealedChange,
 } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/internal'
-import { checkReach, type Reach, reachOf, secretByName, secretHasValue } from '@leastwise/secrets/internal'
-import { createId } from '@leastwise/tokens/internal'
-import { systemRandom } from '@leastwise/tokens/node/internal'
+import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { secretByName, secretHasValue } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { checkReach, type Reach, reachOf } from '@leastwise/secrets/catalogue/reach.ts'
+import { createId } from '@leastwise/tokens/id.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'

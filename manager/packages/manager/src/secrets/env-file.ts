@@ -1,7 +1,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { isEmptyValue } from '@leastwise/base'
 import { ClusterError, decodeTextFile, MAX_ENV_FILE_BYTES } from '@leastwise/contract'
-import { MAX_SECRET_BYTES, SecretsError } from '@leastwise/secrets/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { MAX_SECRET_BYTES } from '@leastwise/secrets/limits.ts'
 
 /** One variable of an .env file. */
 export interface EnvEntry {

@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { inspectSecret, type SecretDetails, secretByName } from '@leastwise/secrets/internal'
+import { inspectSecret, type SecretDetails, secretByName } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 
 /** Returns the secret with this id or name, or null. */

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isEmptyValue } from '@leastwise/base'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import {
   ClusterError,
   type Grantee,
@@ -8,21 +9,14 @@ import {
   type SecretImport,
   warnOnce,
 } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
-import {
-  checkReach,
-  MAX_SECRET_BYTES,
-  parseSecretName,
-  type Reach,
-  reachOf,
-  type SecretSummary,
-  SecretsError,
-  secretByName,
-  secretCatalogue,
-  secretHasValue,
-} from '@leastwise/secrets/internal'
-import { createId } from '@leastwise/tokens/internal'
-import { systemRandom } from '@leastwise/tokens/node/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
+import { type SecretSummary, secretByName, secretHasValue } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { checkReach, type Reach, reachOf } from '@leastwise/secrets/catalogue/reach.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { MAX_SECRET_BYTES } from '@leastwise/secrets/limits.ts'
+import { parseSecretName } from '@leastwise/secrets/secret-name.ts'
+import { createId } from '@leastwise/tokens/id.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { mayHaveLostVersions } from '../state/last-restore.ts'

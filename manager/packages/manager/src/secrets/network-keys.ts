@@ -1,5 +1,5 @@
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import type { Job } from '@leastwise/contract'
-import { systemRandom } from '@leastwise/identity/node/internal'
 import type { ManagerComponents } from '../ports/components.ts'
 import { minNetworkKeyNumberOf } from '../state/last-restore.ts'
 import { isKeyRotationDue, NETWORK_KEY_BYTES } from '../state/parts/network-ring.ts'

@@ -6,7 +6,12 @@ import {
   type SecretRotation,
   type VersionHolders,
 } from '@leastwise/contract'
-import { grantOf, inspectSecret, type SecretVersion, secretVersions } from '@leastwise/secrets/internal'
+import {
+  grantOf,
+  inspectSecret,
+  type SecretVersion,
+  secretVersions,
+} from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
 import { type HeldVersion, heldSecretStateOf, type Refusal } from '../state/parts/holdings.ts'

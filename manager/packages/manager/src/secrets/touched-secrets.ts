@@ -1,4 +1,4 @@
-import { partsOf, type SecretCatalogueState } from './catalogue-state.ts'
+import { partsOf, type SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 
 /**
  * Returns the ids of the secrets that were created, removed or changed between two states. The time taken grows only

@@ -1,6 +1,6 @@
 import { withEntry } from '@leastwise/base'
 import { fingerprintOfWork, type ReportedCopy } from '@leastwise/contract'
-import { secretVersions } from '@leastwise/secrets/internal'
+import { secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import { buildStoreServiceCopyCommands, buildTaskRemovalCommands } from '../services/copy-commands.ts'
 import { sumUnpinnedSecretVersions } from '../services/define-service.ts'

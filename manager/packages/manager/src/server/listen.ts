@@ -1,6 +1,6 @@
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { type Address, asError, ClusterError, errorCodeOf } from '@leastwise/contract'
-import { guardAddress } from '@leastwise/identity/node/internal'
+import { guardAddress } from '@leastwise/swarm/node/bind-guard/bind-guard.ts'
 
 /** Resolves the host name to an IP address. Throws if a manager may not listen on that address. */
 async function resolveAllowedHost({ url: _url, ...where }: Address): Promise<string> {

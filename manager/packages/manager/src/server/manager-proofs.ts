@@ -1,6 +1,9 @@
 import { type Clock, createStepDetector } from '@leastwise/base'
 import { type AnnounceManagerEvent, errorCodeOf } from '@leastwise/contract'
-import { type Certificate, changedNodes, IdentityError, nodeOf, type PeerIdentity } from '@leastwise/identity/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import { changedNodes, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import {
   type CurrentTrustProvider,
   createRequestVerifier,

@@ -1,6 +1,6 @@
 import { createDeadline, createNotifier, diffMaps, runAll } from '@leastwise/base'
 import { NO_LABELS } from '@leastwise/contract'
-import { type Membership, nodeOf } from '@leastwise/identity/internal'
+import { type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import {
   type CreateConnectionVerifier,
   createConnectionTrustCheck,

@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createSerialQueue } from '@leastwise/base'
-import { listenExclusively, openDirectories, translateSocketError } from '@leastwise/base/node'
 import {
   ClusterError,
   formatStackTrace,
@@ -13,6 +12,8 @@ import {
   type StreamedAnswer,
   toPublicError,
 } from '@leastwise/contract'
+import { openDirectories } from '@leastwise/storage/directory/open-directories.ts'
+import { listenExclusively, translateSocketError } from '@leastwise/storage/directory/socket-lock.ts'
 import { serializeAnswer } from '../operations/lists.ts'
 
 /**

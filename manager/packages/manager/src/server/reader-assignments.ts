@@ -1,6 +1,7 @@
 import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry } from '@leastwise/base'
 import { valueIdForNodeReader } from '@leastwise/contract'
-import { type AssignedSecret, secretVersions, validValuesOf } from '@leastwise/secrets/internal'
+import type { AssignedSecret } from '@leastwise/secrets/assignments/assignment-set.ts'
+import { secretVersions, validValuesOf } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { indexEntriesOf, isNodeStillReadingSecret, type NodeReaderRecord } from '../state/parts/grant-book.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'

@@ -7,8 +7,11 @@ import {
   isStreamedAnswer,
   type RequestResponder,
 } from '@leastwise/contract'
-import { activeOperator, IdentityError, type OperatorIdentity, operatorWithId } from '@leastwise/identity/internal'
-import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node/internal'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { activeOperator, operatorWithId } from '@leastwise/membership/operator/operators.ts'
+import type { OperatorIdentity } from '@leastwise/membership/operator/verify-operator.ts'
+import type { HotTls } from '@leastwise/mtls/tls/hot-tls-types.ts'
+import { type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/mtls/tls/operator-of.ts'
 import type { Caller } from '../operations/caller-check.ts'
 import type { FindResponder } from '../operations/dispatch.ts'
 import { limitCaller } from '../operations/rights/limit-caller.ts'

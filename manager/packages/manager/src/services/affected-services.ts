@@ -1,6 +1,6 @@
 import { diffMaps, valuesOfMap } from '@leastwise/base'
-import { changedNodes, nodeOf } from '@leastwise/identity/internal'
-import { changedSecrets, inspectSecret } from '@leastwise/secrets/internal'
+import { changedNodes, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { changedSecrets, inspectSecret } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { listServicesUsingSecret } from '../state/parts/service-list.ts'

@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
-import { SecretsError } from '@leastwise/secrets/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { ServiceRecord } from '../state/parts/service-list.ts'
 import { wordingOfError } from '../state/wording/error-wording.ts'

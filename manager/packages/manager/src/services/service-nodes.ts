@@ -1,4 +1,5 @@
-import { changedNodes, membership, nodeOf } from '@leastwise/identity/internal'
+import { membership } from '@leastwise/membership/membership/membership.ts'
+import { changedNodes, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { isBlocked } from '../nodes/approval-reason.ts'
 import type { ServiceNode } from '../planner/plan-types.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'

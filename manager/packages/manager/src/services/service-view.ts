@@ -1,5 +1,5 @@
 import { DEFAULT_STOP_GRACE_MS, WORKER_STOPPED_ERROR_TEXT } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { planService } from '../planner/plan-service.ts'
 import type { ServiceCopy, ServiceNode, ServicePlan } from '../planner/plan-types.ts'
 import type { ClusterState } from '../state/cluster-state.ts'

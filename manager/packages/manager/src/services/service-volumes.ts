@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
 import type { ServiceCopy } from '../planner/plan-types.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'

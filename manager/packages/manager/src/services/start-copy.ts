@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import { createId } from '@leastwise/tokens/internal'
-import { systemRandom } from '@leastwise/tokens/node/internal'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { createId } from '@leastwise/tokens/id.ts'
 import type { ServiceCopy } from '../planner/plan-types.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'

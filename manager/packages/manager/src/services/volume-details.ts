@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { volumeIdsOf } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ServiceCopy } from '../planner/plan-types.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { listServiceCopies, type ServiceRecord, type ServiceRevision } from '../state/parts/service-list.ts'

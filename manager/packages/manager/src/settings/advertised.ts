@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os'
 import { type Address, ClusterError, formatAddress, parseHostAndPort } from '@leastwise/contract'
-import { classifyAddress } from '@leastwise/identity/internal'
+import { classifyAddress } from '@leastwise/swarm/bind-guard/classify.ts'
 
 /** The addresses at which nodes reach a manager. */
 export interface AdvertisedAddresses {

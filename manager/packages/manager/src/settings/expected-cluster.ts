@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { ClusterError } from '@leastwise/contract'
-import { RaftLogError } from '@leastwise/raftlog/internal'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { AnyManagerOptions } from './manager-options.ts'
 
 type ExpectedCluster = Pick<AnyManagerOptions, 'clusterId'>

@@ -1,4 +1,4 @@
-import { unsetUnlockKeyError } from '@leastwise/base/node'
+import { unsetUnlockKeyError } from '@leastwise/base/node/unlock-key.ts'
 import {
   type Address,
   ClusterError,
@@ -9,9 +9,10 @@ import {
   parseManagerUrl,
   parsePrivateKeyFile,
 } from '@leastwise/contract'
-import { parseTrustDomain, type TrustDomain } from '@leastwise/identity/internal'
-import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/internal'
-import { type Anchoring, RaftLogError } from '@leastwise/raftlog/internal'
+import { parseTrustDomain, type TrustDomain } from '@leastwise/identity/spiffe/spiffe-id.ts'
+import type { Anchoring } from '@leastwise/log/anchor/anchoring.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/swarm/node/bind-guard/bind-guard.ts'
 import type { SuppliedCa } from '../ca/root/new-root.ts'
 import type { ExternalRootKeyLocation } from '../ca/root/root-place.ts'
 import type { SourcesByName } from '../secrets/sources/external-sources.ts'

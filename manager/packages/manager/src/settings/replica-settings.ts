@@ -1,5 +1,5 @@
 import { ClusterError, extractCredential } from '@leastwise/contract'
-import { RaftLogError } from '@leastwise/raftlog/internal'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { AnyManagerOptions } from './manager-options.ts'
 import { isReplicaLog, type ReplicaLog } from './replica-log.ts'
 

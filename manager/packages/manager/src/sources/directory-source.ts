@@ -1,5 +1,5 @@
 import { checkArgument } from '@leastwise/contract'
-import { MAX_SECRET_BYTES } from '@leastwise/secrets/internal'
+import { MAX_SECRET_BYTES } from '@leastwise/secrets/limits.ts'
 import { locateFile, readFilesConsistently } from './files-at-once.ts'
 import { createGroupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'

@@ -1,6 +1,6 @@
 import { isError } from '@leastwise/base'
 import { asError } from '@leastwise/contract'
-import type { Secret } from '@leastwise/secrets/internal'
+import type { Secret } from '@leastwise/secrets/secret.ts'
 import type { ReadingSource } from './secret-source.ts'
 import { sourceFailedError } from './source-failed.ts'
 

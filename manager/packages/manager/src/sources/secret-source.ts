@@ -1,4 +1,5 @@
-import type { Secret, SecretReader } from '@leastwise/secrets/internal'
+import type { SecretReader } from '@leastwise/secrets/ports.ts'
+import type { Secret } from '@leastwise/secrets/secret.ts'
 
 /** A value that expires at its source unless it is renewed there. */
 export interface Lease {

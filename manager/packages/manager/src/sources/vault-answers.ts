@@ -1,5 +1,6 @@
-import type { HttpResponse } from '@leastwise/base/node'
-import { Secret, SecretsError } from '@leastwise/secrets/internal'
+import type { HttpResponse } from '@leastwise/mtls/http/send-request.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { Secret } from '@leastwise/secrets/secret.ts'
 import { sourceFailedError } from './source-failed.ts'
 
 type JsonObject = Readonly<Record<string, unknown>>

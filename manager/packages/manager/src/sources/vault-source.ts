@@ -1,5 +1,7 @@
 import { ClusterError, errorCodeOf, validateOptions } from '@leastwise/contract'
-import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { MAX_SECRET_BYTES } from '@leastwise/secrets/limits.ts'
+import type { Secret } from '@leastwise/secrets/secret.ts'
 import { createGroupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'
 import { sourceFailedError } from './source-failed.ts'

@@ -1,7 +1,6 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkHasProperty } from '@leastwise/base'
-import { acquireSocketLock, resolveDataDirectory, type Store, translateSocketError } from '@leastwise/base/node'
 import {
   ClusterError,
   errorCodeOf,
@@ -12,9 +11,16 @@ import {
   refuseUndefinedOptions,
   validateOptions,
 } from '@leastwise/contract'
-import { openKeyFile } from '@leastwise/identity/node/internal'
-import { type KeyStore, verifyBackup } from '@leastwise/raftlog/internal'
-import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node/internal'
+import { readBackupFile } from '@leastwise/log/backup/backup-file.ts'
+import { restoreLog } from '@leastwise/log/backup/restore-log.ts'
+import { openLog } from '@leastwise/log/open/open-log.ts'
+import { openKeyFile } from '@leastwise/mtls/key-file/key-file.ts'
+import { verifyBackup } from '@leastwise/raftlog/backup/verify-backup.ts'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
+import type { KeyStore } from '@leastwise/raftlog/ports.ts'
+import { resolveDataDirectory } from '@leastwise/storage/directory/adopt-directory.ts'
+import { acquireSocketLock, translateSocketError } from '@leastwise/storage/directory/socket-lock.ts'
+import type { Store } from '@leastwise/storage/stores/store.ts'
 import { createStateDirectory, hasClusterState } from '../founding/state-directory.ts'
 import { createWrapperFromUnlockKeyInput } from '../keys/lock-wrapper.ts'
 import { BACKUP_IDENTITY_ENTRY_NAME, decodeManagerIdentity } from '../keys/manager-identity-codec.ts'

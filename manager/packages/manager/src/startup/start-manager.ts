@@ -1,7 +1,6 @@
 import { rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { onAbort } from '@leastwise/base'
-import { resolveDataDirectory, retryUntilDirectoryFree } from '@leastwise/base/node'
 import {
   asError,
   createEventStream,
@@ -13,6 +12,8 @@ import {
   translateFileSystemError,
 } from '@leastwise/contract'
 import { checkUnusedJoinToken } from '@leastwise/peer'
+import { resolveDataDirectory } from '@leastwise/storage/directory/adopt-directory.ts'
+import { retryUntilDirectoryFree } from '@leastwise/storage/directory/wait-for-directory.ts'
 import { hasClusterState } from '../founding/state-directory.ts'
 import { createWrapperFromUnlockKeyInput } from '../keys/lock-wrapper.ts'
 import type { LocalRootSigner } from '../ports/root-signer.ts'

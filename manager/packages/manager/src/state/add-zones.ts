@@ -1,4 +1,4 @@
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { ownsGrant, ownsTask, zoneOfPlace } from './zone-contents.ts'
 

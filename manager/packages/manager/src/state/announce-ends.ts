@@ -1,6 +1,6 @@
 import { diffMaps } from '@leastwise/base'
 import type { AnnounceManagerEvent, ManagerAnnouncement } from '@leastwise/contract'
-import { isEvicted, listEvictions, nodeOf } from '@leastwise/identity/internal'
+import { isEvicted, listEvictions, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import type { StateChange } from './log/log-store.ts'
 import { hasTaskEnded, type TaskRecord } from './parts/task-list.ts'

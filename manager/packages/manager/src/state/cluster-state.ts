@@ -1,4 +1,4 @@
-import type { TokenRegistry } from '@leastwise/tokens/internal'
+import type { TokenRegistry } from '@leastwise/tokens/registry/state.ts'
 import type { STATE_PARTS } from './all-parts.ts'
 
 type StateParts = typeof STATE_PARTS

@@ -1,25 +1,25 @@
 import { errorCodeOf } from '@leastwise/contract'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import type { Eviction } from '@leastwise/membership/eviction/eviction.ts'
 import {
-  type Eviction,
   type EvictionBook,
   type EvictionEvent,
   evictionBook,
-  evictionFromOperator,
-  evictionsFrom,
   findEviction,
-  hasOutlived,
-  IdentityError,
-  type LiveCertificate,
-  listNodes,
-  listOperators,
   MAX_EVICTIONS,
-  type Membership,
-  type MembershipEvent,
-  membership,
-  nodeOf,
+} from '@leastwise/membership/eviction/eviction-book.ts'
+import { evictionsFrom } from '@leastwise/membership/eviction/evictions-from.ts'
+import { hasOutlived } from '@leastwise/membership/membership/lifetimes-passed.ts'
+import { membership } from '@leastwise/membership/membership/membership.ts'
+import type { MembershipEvent } from '@leastwise/membership/membership/membership-events.ts'
+import { listNodes, type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { LiveCertificate } from '@leastwise/membership/membership/node-record.ts'
+import {
+  evictionFromOperator,
+  listOperators,
   type OperatorCommand,
   operators,
-} from '@leastwise/identity/internal'
+} from '@leastwise/membership/operator/operators.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import type { ClusterMembershipCommand } from './parts/identity/membership-command.ts'
 import { sparesTokens, TOKEN_SPARING_REASON } from './removal-kinds.ts'

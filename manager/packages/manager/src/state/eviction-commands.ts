@@ -1,4 +1,7 @@
-import { DEFAULT_LIFETIME_MS, EVICTION_MARGIN_MS, nodeOf, parseNodeId } from '@leastwise/identity/internal'
+import { parseNodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { DEFAULT_LIFETIME_MS } from '@leastwise/identity/issuing/lifetime.ts'
+import { EVICTION_MARGIN_MS } from '@leastwise/membership/membership/membership.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { requireFoundedAuthority } from './founded-cluster.ts'
 import { planRetirement, type RetirementPlace } from './incident-plans.ts'

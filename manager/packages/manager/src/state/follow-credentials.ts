@@ -1,5 +1,6 @@
 import { withoutEntry } from '@leastwise/base'
-import { listOperators, nodeOf, type OperatorRecord, operatorWithId } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { listOperators, type OperatorRecord, operatorWithId } from '@leastwise/membership/operator/operators.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { type MakerRecord, makerOf, makersStatePart, withoutMakers } from './parts/identity/makers.ts'
 import { jobOf } from './parts/identity/rights.ts'

@@ -1,5 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { type Certificate, type FoundedAuthority, parseCertificate } from '@leastwise/identity/internal'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { FoundedAuthority } from '@leastwise/membership/rotation/founded.ts'
 import type { ClusterState } from './cluster-state.ts'
 
 export const requireFoundedAuthority = (state: ClusterState): FoundedAuthority => {

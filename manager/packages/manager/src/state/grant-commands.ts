@@ -1,5 +1,5 @@
 import type { Grantee } from '@leastwise/contract'
-import type { SecretSummary } from '@leastwise/secrets/internal'
+import type { SecretSummary } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ClusterCommand } from './cluster-state.ts'
 
 /** Returns the commands that store a new grant and its receipt. The caller checks the restrictions of the secret. */

@@ -1,6 +1,6 @@
-import { systemRandom } from '@leastwise/base/node'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import type { RadiusStep } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { STATE_PART_NAMES, typedStateParts } from './cluster-decider.ts'
 import type {
   ClusterCommand,

@@ -1,5 +1,7 @@
-import type { EvictionBook } from '@leastwise/identity/internal'
-import { inspectSecret, MAX_VERSIONS, type SecretCatalogueState, secretVersions } from '@leastwise/secrets/internal'
+import type { EvictionBook } from '@leastwise/membership/eviction/eviction-book.ts'
+import { inspectSecret, secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import { MAX_VERSIONS } from '@leastwise/secrets/limits.ts'
 import { activeNodeReadersOf, type GrantsState } from './parts/grant-book.ts'
 
 // A restore sets every counter of the state back, but nodes and partners remember the lost numbers. The state cannot

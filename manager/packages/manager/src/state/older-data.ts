@@ -2,7 +2,7 @@
 // a fact, a function here derives it from the rest of the state.
 
 import type { AuditRecord } from '@leastwise/contract'
-import { inspectSecret } from '@leastwise/secrets/internal'
+import { inspectSecret } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { listStoredReceipts } from './parts/receipt-book.ts'
 import type { ServiceRevision } from './parts/service-list.ts'

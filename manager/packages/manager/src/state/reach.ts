@@ -1,5 +1,5 @@
 import type { Grantee, OperatorRights, SecretReader } from '@leastwise/contract'
-import type { SecretSummary } from '@leastwise/secrets/internal'
+import type { SecretSummary } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import { mention, say, verbatim, type Wording } from './wording/wording.ts'
 
 /** A secret that has the value in question. Several secrets have one value if they read the same path of a source. */

@@ -1,5 +1,5 @@
 import type { Receipt } from '@leastwise/contract'
-import { inspectSecret } from '@leastwise/secrets/internal'
+import { inspectSecret } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import type { NodeReaderRecord } from './parts/grant-book.ts'
 import { listNodeReaderRecords, listValidVersionsPossiblySent } from './parts/secret-exposure.ts'

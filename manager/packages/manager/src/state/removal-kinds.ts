@@ -1,5 +1,5 @@
-import { nodeOf } from '@leastwise/identity/internal'
-import { listTokens } from '@leastwise/tokens/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { listTokens } from '@leastwise/tokens/registry/state.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import type { ClusterMembershipCommand } from './parts/identity/membership-command.ts'
 

@@ -1,4 +1,7 @@
-import { type Certificate, listedIssuers, managerOfIntermediate, nodeOf, viewOf } from '@leastwise/identity/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { listedIssuers, viewOf } from '@leastwise/membership/eviction/eviction-view.ts'
+import { managerOfIntermediate } from '@leastwise/membership/intermediate/intermediate-manager.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterState } from './cluster-state.ts'
 
 /**

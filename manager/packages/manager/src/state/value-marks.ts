@@ -1,5 +1,5 @@
 import { valuesOfMap } from '@leastwise/base'
-import { inspectSecret } from '@leastwise/secrets/internal'
+import { inspectSecret } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { lastRestoreTimeOf } from './last-restore.ts'
 import { granteeKey, indexEntriesOf } from './parts/grant-book.ts'

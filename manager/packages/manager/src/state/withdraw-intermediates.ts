@@ -1,4 +1,4 @@
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { listIntermediateEvictions, listNodesCertifiedByManager } from './parts/identity/intermediates.ts'
 import type { ClusterStore } from './store.ts'

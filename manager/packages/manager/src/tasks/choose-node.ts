@@ -1,5 +1,7 @@
 import { AGENT_LIMITS_TEXT, ClusterError, formatLabels, UNNAMED_HANDLER } from '@leastwise/contract'
-import { changedNodes, membership as life, listNodes, type NodeRecord } from '@leastwise/identity/internal'
+import { membership as life } from '@leastwise/membership/membership/membership.ts'
+import { changedNodes, listNodes } from '@leastwise/membership/membership/membership-state.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'

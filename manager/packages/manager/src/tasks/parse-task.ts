@@ -10,7 +10,10 @@ import {
   secretInContainerEnvVarError,
   type TaskRequest,
 } from '@leastwise/contract'
-import { checkFiles, DEFAULT_FILE_MODE, filesOf, parseService } from '@leastwise/secrets/internal'
+import { filesOf } from '@leastwise/contract/secrets/templates/template.ts'
+import { parseService } from '@leastwise/secrets/catalogue/reach.ts'
+import { checkFiles } from '@leastwise/secrets/delivery/delivery-plan.ts'
+import { DEFAULT_FILE_MODE } from '@leastwise/secrets/reference.ts'
 import { type ExternalSecretReference, parseExternalSecretReference } from '../secrets/sources/sourced-reference.ts'
 import { checkTaskDefinition, type TaskDefinition } from '../state/parts/decide-tasks.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'

@@ -1,5 +1,6 @@
 import { toTerminalSafeJson } from '@leastwise/contract'
-import { parseJoinToken, TokenError } from '@leastwise/tokens/internal'
+import { TokenError } from '@leastwise/tokens/errors.ts'
+import { parseJoinToken } from '@leastwise/tokens/join-token.ts'
 
 // Limit: a JWT of a joining worker. Beyond it: `JOIN_JWT_UNUSABLE`.
 export const MAX_JOIN_JWT_BYTES = 16_384

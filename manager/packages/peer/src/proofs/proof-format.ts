@@ -1,11 +1,8 @@
 import { createPrivateKey, createPublicKey, hash, randomUUID, sign, verify } from 'node:crypto'
 import { ClusterError } from '@leastwise/contract'
-import {
-  type Certificate,
-  encodeEcdsaSignature,
-  parseCertificate,
-  parseCertificateChain,
-} from '@leastwise/identity/internal'
+import { encodeEcdsaSignature } from '@leastwise/identity/certificate/algorithms.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import { normalizeEncoding, type ProofTarget, toCanonicalQuery } from './proof-url.ts'
 
 // A proof is a JWT as in RFC 9449, with the node's certificates in `x5c` and further claims for the query and

@@ -8,7 +8,8 @@ import {
   type PeerRefusedEvent,
   validateOptions,
 } from '@leastwise/contract'
-import type { Certificate, PeerIdentity } from '@leastwise/identity/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
 import { createGetterDefiner } from '../shared-getter.ts'
 import { toPublicPeer } from '../tls/service-connections.ts'
 import { answerUnavailable } from './answer-unavailable.ts'

@@ -2,17 +2,13 @@ import type { ClientRequest } from 'node:http'
 import type { Agent } from 'node:https'
 import { checkClientSettings, checkHasProperty } from '@leastwise/base'
 import { ClusterError, refuseUndefinedOptions, validateOptions } from '@leastwise/contract'
-import { allowRoles, parseNodeId, parseZone, type Role } from '@leastwise/identity/internal'
-import {
-  createUndiciAgents,
-  type DialOptions,
-  type HotAgentOptions,
-  type HotGrpcOptions,
-  type HotTls,
-  hotAgent,
-  hotGrpcChannel,
-  type UndiciAgents,
-} from '@leastwise/identity/node/internal'
+import { parseNodeId, type Role } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { allowRoles } from '@leastwise/identity/verifying/authorizer.ts'
+import { type HotAgentOptions, hotAgent } from '@leastwise/mtls/tls/hot-agent.ts'
+import { type HotGrpcOptions, hotGrpcChannel } from '@leastwise/mtls/tls/hot-grpc.ts'
+import type { DialOptions, HotTls } from '@leastwise/mtls/tls/hot-tls-types.ts'
+import { createUndiciAgents, type UndiciAgents } from '@leastwise/mtls/tls/undici-agents.ts'
 import { LRUCache } from '../bounded-cache.ts'
 import { checkEachRequest } from '../private-fields.ts'
 import type { PeerCheck } from './service-connections.ts'

@@ -4,14 +4,11 @@ import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 import { checkNoInheritedZone, copySettings, lendFields, readField } from '@leastwise/base'
 import { asError, errorCodeOf, type NodeLabels } from '@leastwise/contract'
-import type { PeerIdentity, Role } from '@leastwise/identity/internal'
-import {
-  type DialOptions,
-  type HotTls,
-  hotTls,
-  type OwnedHotTls,
-  type TlsIdentity,
-} from '@leastwise/identity/node/internal'
+import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import { hotTls } from '@leastwise/mtls/tls/hot-tls.ts'
+import type { DialOptions, HotTls, OwnedHotTls } from '@leastwise/mtls/tls/hot-tls-types.ts'
+import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
 import { underlyingSocketOf } from '../private-fields.ts'
 import { createEndlessStreams } from './endless-streams.ts'
 

@@ -1,20 +1,13 @@
 import type { IncomingMessage } from 'node:http'
 import type { Agent } from 'node:https'
 import type { Server, TLSSocket, TlsOptions } from 'node:tls'
-import type { Role } from '@leastwise/identity/internal'
-import type {
-  AlpnProtocol,
-  ClosableDispatcher,
-  DispatcherOptions,
-  GrpcCall,
-  GrpcChannel,
-  GrpcModule,
-  GrpcServer,
-  GrpcServerModule,
-  HotAgentOptions,
-  HotGrpcOptions,
-  UndiciModule,
-} from '@leastwise/identity/node/internal'
+import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import type { GrpcCall, GrpcServer, GrpcServerModule } from '@leastwise/mtls/tls/grpc-server.ts'
+import type { HotAgentOptions } from '@leastwise/mtls/tls/hot-agent.ts'
+import type { ClosableDispatcher } from '@leastwise/mtls/tls/hot-dispatcher.ts'
+import type { GrpcChannel, GrpcModule, HotGrpcOptions } from '@leastwise/mtls/tls/hot-grpc.ts'
+import type { AlpnProtocol } from '@leastwise/mtls/tls/tls-options.ts'
+import type { DispatcherOptions, UndiciModule } from '@leastwise/mtls/tls/undici-agents.ts'
 import type { Peer } from './service-connections.ts'
 
 /** A refused connection, with the reason. */

@@ -1,4 +1,4 @@
-import { quoteForShell } from '@leastwise/base'
+import { quoteForShell } from '@leastwise/contract/system/quote-for-shell.ts'
 import type { ExactFields } from '@leastwise/trust'
 
 /** The work to sign (a command, an image or a handler), as described by the flags of `trust sign`. */

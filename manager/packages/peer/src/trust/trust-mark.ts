@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { systemFiles } from '@leastwise/identity/node/internal'
+import { systemFiles } from '@leastwise/mtls/key-file/files.ts'
 
 /**
  * A marker that records that a node has verified its operators' metadata. The marker is stored separately from the

@@ -1,5 +1,5 @@
 import { createDeadline, joinSignals, onAbort } from '@leastwise/base'
-import type { Clock } from '@leastwise/raftlog/internal'
+import type { Clock } from '@leastwise/raftlog/ports.ts'
 import { EtcdLogError } from '../errors.ts'
 import { isPassing, leadsNoLonger } from '../log-refusals.ts'
 import type { Leadership } from '../shared-log.ts'

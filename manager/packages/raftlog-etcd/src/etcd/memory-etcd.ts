@@ -1,4 +1,4 @@
-import type { Clock } from '@leastwise/raftlog/internal'
+import type { Clock } from '@leastwise/raftlog/ports.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { EtcdClient, KeyRange, WatchAnswer } from './etcd.ts'
 import { compacted, type MemoryStore, memoryStore, within } from './memory-store.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '@leastwise/raftlog/internal'
+import type { Clock } from '@leastwise/raftlog/ports.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { EtcdClient, KeyRange, TxnRequest } from './etcd.ts'
 import { type KeyHistory, keyHistory } from './key-history.ts'

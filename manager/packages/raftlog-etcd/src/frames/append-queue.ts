@@ -1,5 +1,7 @@
 import { equalBytes } from '@leastwise/base'
-import { type Appended, FRAME_TYPE, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/internal'
+import { FRAME_TYPE } from '@leastwise/log/files/frame.ts'
+import type { Appended } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { MAX_FRAME_ENTRIES } from '@leastwise/raftlog/entry.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { Compare } from '../etcd/etcd.ts'
 import { changeHead, type HeadChange } from '../head/head-changes.ts'

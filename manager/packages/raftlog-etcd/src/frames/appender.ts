@@ -1,5 +1,5 @@
 import { joinSignals } from '@leastwise/base'
-import type { Appended } from '@leastwise/raftlog/internal'
+import type { Appended } from '@leastwise/raftlog/contract/sealed-log.ts'
 import { leadsNoLonger } from '../log-refusals.ts'
 import type { LogView } from '../log-view.ts'
 import type { SharedAppendOptions } from '../shared-log.ts'

@@ -1,5 +1,5 @@
 import { concatBytes, u32 } from '@leastwise/base'
-import type { Entry } from '@leastwise/raftlog/internal'
+import type { Entry } from '@leastwise/raftlog/entry.ts'
 
 /** Bytes that each entry adds to its data. */
 export const ENTRY_OVERHEAD_BYTES = 4

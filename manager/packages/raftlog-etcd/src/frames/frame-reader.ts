@@ -1,5 +1,6 @@
 import { equalBytes } from '@leastwise/base'
-import { type Entry, RaftLogError } from '@leastwise/raftlog/internal'
+import type { Entry } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { KeyValue, RangeAnswer } from '../etcd/etcd.ts'
 import type { ChainEnd } from '../head/head-record.ts'

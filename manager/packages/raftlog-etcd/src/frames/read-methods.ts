@@ -1,5 +1,6 @@
 import { joinSignals } from '@leastwise/base'
-import type { Entry, EntryRange } from '@leastwise/raftlog/internal'
+import type { EntryRange } from '@leastwise/raftlog/contract/sealed-log.ts'
+import type { Entry } from '@leastwise/raftlog/entry.ts'
 import type { HandleParts } from '../handle-parts.ts'
 import { isPassing, isRefusal } from '../log-refusals.ts'
 import type { FollowOptions, FollowStep, SharedLog } from '../shared-log.ts'

@@ -1,4 +1,5 @@
-import { createBackoff, isRefusedWrite } from '@leastwise/base'
+import { createBackoff } from '@leastwise/base'
+import { isRefusedWrite } from '@leastwise/storage/stores/failure-reason.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { Compare, Operation, TxnRequest } from '../etcd/etcd.ts'
 import type { Roster } from '../keys/roster.ts'

@@ -1,5 +1,5 @@
 import { type ByteCursor, byteCursor, concatBytes, formatHex, u8, u32, u64 } from '@leastwise/base'
-import type { Position } from '@leastwise/raftlog/internal'
+import type { Position } from '@leastwise/raftlog/entry.ts'
 import { TAG_BYTES } from '../keys/sealed-value.ts'
 
 /** A place in the chain of frames: an entry, the number of frames up to it, and the tag of the last of them. */

@@ -1,5 +1,7 @@
 import { equalBytes, isThenable } from '@leastwise/base'
-import { copySnapshot, createDek, type SnapshotSource } from '@leastwise/raftlog/internal'
+import { copySnapshot } from '@leastwise/raftlog/contract/own-copies.ts'
+import type { SnapshotSource } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { createDek } from '@leastwise/raftlog/format/data-key.ts'
 import { EtcdLogError } from '../errors.ts'
 import { changeHead } from '../head/head-changes.ts'
 import type { HeadRecord } from '../head/head-record.ts'

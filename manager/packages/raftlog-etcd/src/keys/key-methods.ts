@@ -1,5 +1,5 @@
 import { copyArgument, joinSignals } from '@leastwise/base'
-import type { SealedLog } from '@leastwise/raftlog/internal'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
 import type { HandleParts } from '../handle-parts.ts'
 import type { KeyPin, SharedLog } from '../shared-log.ts'
 import { admit, type RotationWork, rotate } from './cluster-keys.ts'

@@ -1,5 +1,5 @@
 import { concatBytes, copyBytes } from '@leastwise/base'
-import type { RandomSource } from '@leastwise/raftlog/internal'
+import type { RandomSource } from '@leastwise/raftlog/ports.ts'
 import nacl from 'tweetnacl'
 
 /** Bytes of an X25519 key, public or secret. */

@@ -1,4 +1,4 @@
-import { RaftLogError } from '@leastwise/raftlog/internal'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { KeyValue } from '../etcd/etcd.ts'
 import type { Places } from '../head/places.ts'
 import { damaged, rolledBack } from '../log-refusals.ts'

@@ -1,13 +1,6 @@
 import { byteCursor, concatBytes, formatHex, shortText, u8, u16, u32, u64 } from '@leastwise/base'
-import {
-  type CipherSuite,
-  decodeFrameHead,
-  type FrameContext,
-  type FrameHead,
-  openFrame,
-  type RandomSource,
-  sealFrame,
-} from '@leastwise/raftlog/internal'
+import { decodeFrameHead, type FrameContext, type FrameHead, openFrame, sealFrame } from '@leastwise/log/files/frame.ts'
+import type { CipherSuite, RandomSource } from '@leastwise/raftlog/ports.ts'
 
 // Specification: encryption in etcd
 // - key of a value: HKDF-SHA256 of the data key with the salt, and `leastwise raftlog-etcd value key v1` ‖ kind(1) ‖

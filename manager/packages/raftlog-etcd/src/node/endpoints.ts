@@ -3,7 +3,7 @@ import { isIP, connect as openTcp, type Socket } from 'node:net'
 import { connect as openTls } from 'node:tls'
 import { type Client, createClient } from '@connectrpc/connect'
 import { createGrpcTransport } from '@connectrpc/connect-node'
-import { ClientSession } from '@leastwise/base/node/connect'
+import { ClientSession } from '@leastwise/external/connect/client-session.ts'
 import { EtcdLogError } from '../errors.ts'
 import { KV, Lease, Watch } from '../gen/etcdserverpb/rpc_pb.ts'
 

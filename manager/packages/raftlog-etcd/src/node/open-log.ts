@@ -1,4 +1,6 @@
-import { nodeCipherSuite, systemClock, systemRandom } from '@leastwise/raftlog/node/internal'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
 import { createSharedLog, openSharedLog } from '../open-shared-log.ts'
 import type { SharedLog, SharedLogParts } from '../shared-log.ts'
 

@@ -1,4 +1,5 @@
-import { MAX_FRAME_ENTRIES, RaftLogError, type Snapshot } from '@leastwise/raftlog/internal'
+import { MAX_FRAME_ENTRIES, type Snapshot } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { KeyValue } from '../etcd/etcd.ts'
 import { openFrameAt, readFrames } from '../frames/frame-reader.ts'

@@ -1,5 +1,6 @@
 import { equalBytes, formatHex } from '@leastwise/base'
-import { FRAME_TYPE, MAX_SNAPSHOT_BYTES, type Snapshot } from '@leastwise/raftlog/internal'
+import { FRAME_TYPE } from '@leastwise/log/files/frame.ts'
+import { MAX_SNAPSHOT_BYTES, type Snapshot } from '@leastwise/raftlog/entry.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { Compare, Operation, RangeAnswer, TxnRequest } from '../etcd/etcd.ts'
 import type { SnapshotRecord } from '../head/head-record.ts'

@@ -1,4 +1,4 @@
-import { copySnapshot } from '@leastwise/raftlog/internal'
+import { copySnapshot } from '@leastwise/raftlog/contract/own-copies.ts'
 import type { HandleParts } from '../handle-parts.ts'
 import type { HeadRecord } from '../head/head-record.ts'
 import type { SharedLog } from '../shared-log.ts'

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { DeliveryMount } from '@leastwise/agent'
-import { openTmpfsMount } from '@leastwise/secrets/node/internal'
+import { openTmpfsMount } from '@leastwise/secrets/node/tmpfs/tmpfs-mount.ts'
 
 /**
  * The name of the subdirectory for the secret files of containers. No task id starts with a dot, so the worker's mount

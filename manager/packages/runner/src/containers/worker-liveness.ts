@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { acquireSocketLock } from '@leastwise/base/node'
 import { errorCodeOf } from '@leastwise/contract'
+import { acquireSocketLock } from '@leastwise/storage/directory/socket-lock.ts'
 import type { ContainerOwner } from './container-config.ts'
 
 /** A longer path of a socket would be cut. */

@@ -1,5 +1,5 @@
 import { type AnnounceNodeEvent, toPublicError } from '@leastwise/contract'
-import { wipeAbandonedRoots } from '@leastwise/secrets/node/internal'
+import { wipeAbandonedRoots } from '@leastwise/worker/placing/abandoned-roots.ts'
 
 /**
  * Marks this worker's directory of secret files as in use, wipes the directories of dead workers, and announces each.

@@ -1,9 +1,9 @@
 import { existsSync, rmdirSync } from 'node:fs'
 import type { DeliveryMount } from '@leastwise/agent'
-import { hasProcFile, isWindows } from '@leastwise/base/node'
+import { hasProcFile, isWindows } from '@leastwise/base/node/platform.ts'
 import { ClusterError } from '@leastwise/contract'
-import { SecretsError } from '@leastwise/secrets/internal'
-import { openDiskMount } from '@leastwise/secrets/node/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { openDiskMount } from '@leastwise/secrets/node/tmpfs/tmpfs-mount.ts'
 
 /**
  * Whether this system can verify that a directory is on an in-memory file system. The check needs the mount list in

@@ -2,14 +2,12 @@ import { existsSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import type { SecretDeliveryLocation } from '@leastwise/agent'
 import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { type ExchangeableMount, SecretsError } from '@leastwise/secrets/internal'
-import {
-  chooseTmpfs,
-  NO_ISOLATION_CAPABILITIES,
-  openDiskMount,
-  probeIsolation,
-  type TmpfsMount,
-} from '@leastwise/secrets/node/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { chooseTmpfs } from '@leastwise/secrets/node/tmpfs/choose-tmpfs.ts'
+import { openDiskMount, type TmpfsMount } from '@leastwise/secrets/node/tmpfs/tmpfs-mount.ts'
+import type { ExchangeableMount } from '@leastwise/secrets/ports.ts'
+import { NO_ISOLATION_CAPABILITIES } from '@leastwise/worker/isolation/isolation-capabilities.ts'
+import { probeIsolation } from '@leastwise/worker/processes/probe-isolation.ts'
 import { wipeFilesOfDeadWorkers } from './dead-worker-files.ts'
 import { canVerifyTmpfs, openTaskDirectoriesOnDisk } from './disk-mount.ts'
 

@@ -1,10 +1,11 @@
 // Decides whether a worker may start programs on this machine.
 
 import { checkJwtFileIsPrivate } from '@leastwise/agent'
-import { isWindows } from '@leastwise/base/node'
+import { isWindows } from '@leastwise/base/node/platform.ts'
 import { toPublicError } from '@leastwise/contract'
-import { SecretsError } from '@leastwise/secrets/internal'
-import { describeIsolationRemedy, type IsolationCapabilities } from '@leastwise/secrets/node/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import type { IsolationCapabilities } from '@leastwise/worker/isolation/isolation-capabilities.ts'
+import { describeIsolationRemedy } from '@leastwise/worker/isolation/isolation-remedy.ts'
 
 /** What a program could read, and how this machine can keep it from that. */
 export interface ProgramSafety {

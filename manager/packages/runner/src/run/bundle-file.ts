@@ -1,5 +1,5 @@
 import type { JoinedNode, TaskFileValues } from '@leastwise/agent'
-import { Secret } from '@leastwise/secrets/internal'
+import { Secret } from '@leastwise/secrets/secret.ts'
 
 /** The CA certificates that verify services, as a file. */
 export interface BundleFile extends TaskFileValues {

@@ -9,10 +9,10 @@ import {
   unlinkSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { acquireSocketLock } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import { SecretsError } from '@leastwise/secrets/internal'
-import { holdProcessRoot, type ProcessRoot } from '@leastwise/secrets/node/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { acquireSocketLock } from '@leastwise/storage/directory/socket-lock.ts'
+import { holdProcessRoot, type ProcessRoot } from '@leastwise/worker/placing/process-root.ts'
 import { WORKLOAD_SOCKET_NAME } from '../identity/socket-address.ts'
 import type { RunPlan } from './run-plan.ts'
 

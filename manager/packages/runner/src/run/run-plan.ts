@@ -12,16 +12,12 @@ import {
   parseTaskTemplates,
   type TaskDefinitionRequest,
 } from '@leastwise/contract'
-import {
-  DEFAULT_FILE_MODE,
-  type DeliveryPlan,
-  type FileOwner,
-  filesOf,
-  parseReference,
-  parseService,
-  planDelivery,
-  type Template,
-} from '@leastwise/secrets/internal'
+import { filesOf } from '@leastwise/contract/secrets/templates/template.ts'
+import { parseService } from '@leastwise/secrets/catalogue/reach.ts'
+import { type DeliveryPlan, planDelivery } from '@leastwise/secrets/delivery/delivery-plan.ts'
+import type { FileOwner } from '@leastwise/secrets/ports.ts'
+import { DEFAULT_FILE_MODE, parseReference } from '@leastwise/secrets/reference.ts'
+import type { Template } from '@leastwise/secrets/templates/placeholder.ts'
 
 /** What `leastwise run` starts and delivers. All of it comes from the command line, and nothing from a manager. */
 export interface RunRequest extends TaskDefinitionRequest {

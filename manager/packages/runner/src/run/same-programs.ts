@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { closeSync, constants, openSync, readdirSync } from 'node:fs'
-import { acquireSocketLock, resolveDataDirectory } from '@leastwise/base/node'
+import { resolveDataDirectory } from '@leastwise/storage/directory/adopt-directory.ts'
+import { acquireSocketLock } from '@leastwise/storage/directory/socket-lock.ts'
 
 const MARK_PATTERN = /^run-[0-9a-f]{12}-[0-9a-f]{8}\.sock$/
 

@@ -1,4 +1,4 @@
-import { parseIpAddress } from '../../address/parse.ts'
+import { parseIpAddress } from '@leastwise/identity/address/parse.ts'
 
 /**
  * The class of an IP address, which says from where the address can be reached. The classes follow the special-purpose

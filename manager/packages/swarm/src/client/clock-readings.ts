@@ -1,5 +1,5 @@
 import { createStepDetector } from '@leastwise/base'
-import { type ClockSkew, measureSkew } from '@leastwise/identity/internal'
+import { type ClockSkew, measureSkew } from '@leastwise/membership/renewal/skew.ts'
 import type { Clock } from '../ports.ts'
 
 /**

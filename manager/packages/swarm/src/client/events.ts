@@ -1,4 +1,4 @@
-import type { HeldEvictions } from '@leastwise/identity/internal'
+import type { HeldEvictions } from '@leastwise/membership/eviction/held-evictions.ts'
 import type { NodeDescription, NodeRole } from '../node-description.ts'
 import type { AskForSecrets, ListGrantedSecrets } from '../secret-report.ts'
 import type { ServiceIdentityCalls } from '../service-identity.ts'

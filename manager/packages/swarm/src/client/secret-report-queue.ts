@@ -1,5 +1,5 @@
 import { copyData } from '@leastwise/base'
-import { createTrigger } from '@leastwise/identity/internal'
+import { createTrigger } from '@leastwise/membership/renewal/trigger.ts'
 import type { SecretReport } from '../secret-report.ts'
 import { MAX_SECRET_REPORTS } from '../wire/limits.ts'
 

@@ -1,5 +1,5 @@
 import { raceJobs, readMonotonic } from '@leastwise/base'
-import { createTrigger, type Trigger } from '@leastwise/identity/internal'
+import { createTrigger, type Trigger } from '@leastwise/membership/renewal/trigger.ts'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { NodeCredentials } from './events.ts'
 import { pickRandomDurationUpTo, REREGISTRATION_JITTER_MS } from './heartbeat-pause.ts'

@@ -1,5 +1,6 @@
 import { equalBytes } from '@leastwise/base'
-import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity/internal'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
 import type { NodeTlsInfo } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'
 

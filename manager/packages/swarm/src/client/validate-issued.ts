@@ -1,15 +1,13 @@
 import { equalBytes } from '@leastwise/base'
+import { type ClusterId, parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import type { SignatureVerifier } from '@leastwise/identity/ports.ts'
+import { formatCertificateChain, parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import {
-  type ClusterId,
-  formatCertificateChain,
-  parseCertificateChain,
-  parseNodeSubject,
   parseTrustBundle,
-  type SignatureVerifier,
   type TrustBundle,
-  verifyPeer,
   verifyTrustBundleRoots,
-} from '@leastwise/identity/internal'
+} from '@leastwise/identity/verifying/trust-bundle.ts'
+import { verifyPeer } from '@leastwise/identity/verifying/verify.ts'
 import { SwarmError } from '../errors.ts'
 import type { NodeRole } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'

@@ -1,5 +1,5 @@
 import { awaitUnlessAborted, iterateUntilAborted, type JoinedSignal, joinSignals } from '@leastwise/base'
-import { createId } from '@leastwise/tokens/internal'
+import { createId } from '@leastwise/tokens/id.ts'
 import { SwarmError } from '../errors.ts'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { LogSubscription, OutputRange, PublishedLogs, TaskOutput } from '../task-output.ts'

@@ -1,5 +1,5 @@
 import type { ConnectRouter, HandlerContext } from '@connectrpc/connect'
-import type { Authorizer } from '@leastwise/identity/internal'
+import type { Authorizer } from '@leastwise/identity/verifying/authorizer.ts'
 import { createAccessInterceptor } from '../access.ts'
 import { Dispatcher } from '../gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { CA, NodeCA } from '../gen/docker/swarmkit/v1/identity_pb.ts'

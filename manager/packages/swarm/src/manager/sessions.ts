@@ -1,4 +1,4 @@
-import { createId } from '@leastwise/tokens/internal'
+import { createId } from '@leastwise/tokens/id.ts'
 import { SwarmError } from '../errors.ts'
 import type { RandomSource } from '../ports.ts'
 

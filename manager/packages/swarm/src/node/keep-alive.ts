@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { keepAlive } from '@leastwise/base/node'
+import { keepAlive } from '@leastwise/base/node/platform.ts'
 import { buildControlFrame, FRAME_TYPE } from './http2/frames.ts'
 
 /**

@@ -1,10 +1,10 @@
 import { FUNCTION, readPureOptions } from '@leastwise/base'
-import { changedKeys, emptyShardedMap, lookUp, type ShardedMap } from '../../collections/sharded-map.ts'
-import type { Membership } from '../../membership/membership-state.ts'
-import type { NodeRecord } from '../../membership/node-record.ts'
-import { inTurn, type MembersBehind, type RotationMembers } from '../../rotation/members-behind.ts'
-import { hasCome, lastAsked, mayAnswer, progressOf } from '../../rotation/progress.ts'
-import type { NodeProgress, Rotation } from '../../rotation/rotation-state.ts'
+import { changedKeys, emptyShardedMap, lookUp, type ShardedMap } from '@leastwise/membership/collections/sharded-map.ts'
+import type { Membership } from '@leastwise/membership/membership/membership-state.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import { inTurn, type MembersBehind, type RotationMembers } from '@leastwise/membership/rotation/members-behind.ts'
+import { hasCome, lastAsked, mayAnswer, progressOf } from '@leastwise/membership/rotation/progress.ts'
+import type { NodeProgress, Rotation } from '@leastwise/membership/rotation/rotation-state.ts'
 import { createSortedSet } from './sorted-set.ts'
 
 /** Options of {@link createRotationRoster}. */

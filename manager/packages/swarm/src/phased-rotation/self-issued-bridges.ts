@@ -1,9 +1,14 @@
 import { equalBytes, isVerified, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
-import { allWithFields, type Certificate, couldSign, toCertificates } from '../../certificate/certificate.ts'
-import { maySign } from '../../certificate/issuer-rules.ts'
-import { isWithin } from '../../certificate/validity.ts'
-import { ROOTS, TIME } from '../../helpers/rules.ts'
-import type { SyncSignatureVerifier } from '../../ports.ts'
+import {
+  allWithFields,
+  type Certificate,
+  couldSign,
+  toCertificates,
+} from '@leastwise/identity/certificate/certificate.ts'
+import { maySign } from '@leastwise/identity/certificate/issuer-rules.ts'
+import { isWithin } from '@leastwise/identity/certificate/validity.ts'
+import { ROOTS, TIME } from '@leastwise/identity/helpers/rules.ts'
+import type { SyncSignatureVerifier } from '@leastwise/identity/ports.ts'
 
 /** Options of {@link selfIssuedBridges}: the trusted roots, the current time and a verifier. */
 export interface BridgeTrust {

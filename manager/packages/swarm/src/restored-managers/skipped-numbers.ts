@@ -1,4 +1,4 @@
-import type { EvictionView } from '../../eviction/eviction-view.ts'
+import type { EvictionView } from '@leastwise/membership/eviction/eviction-view.ts'
 
 /**
  * Whether a node that holds evictions has got a list from a restored manager. Each number of a list adds an eviction,

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { systemDigest, systemRandom } from '@leastwise/identity/node'
+import { systemDigest, systemRandom } from 'leastwise/identity/node'
 import {
   type Eviction,
   type EvictionBook,
@@ -8,19 +8,24 @@ import {
   type HeldEvictions,
   holdEvictions,
   parseNodeId,
-} from '@leastwise/identity/parts'
+} from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { placeOf, targetOf } from '../../../packages/identity/src/eviction/eviction.ts'
-import { encodeEviction } from '../../../packages/identity/src/eviction/eviction-codec.ts'
-import { isNodeEvicted } from '../../../packages/identity/src/eviction/eviction-set.ts'
-import { cutIntoParts, MAX_PART_BYTES, noParts, withPart } from '../../../packages/identity/src/eviction/list-parts.ts'
-import { signList } from '../../../packages/identity/src/eviction/signed-list.ts'
-import { createEvictionPublisher } from '../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
-import { manualClock } from '../../support/manual-clock.ts'
-import { rememberingVerifier } from '../../support/remembering-verifier.ts'
-import { type TestCluster, type TestNode, testCluster } from '../../support/test-authority.ts'
-import { bookWith, ofNode, signerOf } from '../support/eviction-support.ts'
-import { verifyEvictionList } from '../support/verify-eviction-list.ts'
+import { placeOf, targetOf } from '../../../../../blocks/membership/src/eviction/eviction.ts'
+import { encodeEviction } from '../../../../../blocks/membership/src/eviction/eviction-codec.ts'
+import { isNodeEvicted } from '../../../../../blocks/membership/src/eviction/eviction-set.ts'
+import {
+  cutIntoParts,
+  MAX_PART_BYTES,
+  noParts,
+  withPart,
+} from '../../../../../blocks/membership/src/eviction/list-parts.ts'
+import { signList } from '../../../../../blocks/membership/src/eviction/signed-list.ts'
+import { bookWith, ofNode, signerOf } from '../../../../../test/blocks/membership/support/eviction-support.ts'
+import { verifyEvictionList } from '../../../../../test/blocks/membership/support/verify-eviction-list.ts'
+import { manualClock } from '../../../../../test/support/manual-clock.ts'
+import { rememberingVerifier } from '../../../../../test/support/remembering-verifier.ts'
+import { type TestCluster, type TestNode, testCluster } from '../../../../../test/support/test-authority.ts'
+import { createEvictionPublisher } from '../../../../packages/manager/src/nodes/eviction-publishing/eviction-publisher.ts'
 
 const verifier = rememberingVerifier()
 const START = Date.UTC(2026, 10, 22)

@@ -1,5 +1,6 @@
 import { inspect } from 'node:util'
-import { systemDigest, systemVerifier } from '@leastwise/identity/node'
+import * as fc from 'fast-check'
+import { systemDigest, systemVerifier } from 'leastwise/identity/node'
 import {
   type Eviction,
   type EvictionBook,
@@ -9,31 +10,30 @@ import {
   type ListSigner,
   notEvicted,
   type RandomSource,
-} from '@leastwise/identity/parts'
-import * as fc from 'fast-check'
+} from 'leastwise/identity/parts'
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { evictionBookEvents, evictionsSince } from '../../../packages/identity/src/eviction/eviction-book.ts'
-import { isNodeEvicted } from '../../../packages/identity/src/eviction/eviction-set.ts'
+import { evictionBookEvents, evictionsSince } from '../../../../../blocks/membership/src/eviction/eviction-book.ts'
+import { isNodeEvicted } from '../../../../../blocks/membership/src/eviction/eviction-set.ts'
 import {
   EVICTION_LIST_LIFETIME_MS,
   MAX_EVICTION_LIST_LIFETIME_MS,
-} from '../../../packages/identity/src/eviction/list-codec.ts'
-import {
-  createEvictionPublisher,
-  EVICTION_BEAT_MS,
-} from '../../../packages/identity/src/extras/eviction-publishing/eviction-publisher.ts'
-import { type ManualClock, manualClock } from '../../support/manual-clock.ts'
-import { seededRandom } from '../../support/seeded-random.ts'
+} from '../../../../../blocks/membership/src/eviction/list-codec.ts'
+import { bookWith, ofNode, signerOf } from '../../../../../test/blocks/membership/support/eviction-support.ts'
+import { crossed, rootOfCluster } from '../../../../../test/blocks/membership/support/rotation-support.ts'
+import { verifyEvictionList } from '../../../../../test/blocks/membership/support/verify-eviction-list.ts'
+import { type ManualClock, manualClock } from '../../../../../test/support/manual-clock.ts'
+import { seededRandom } from '../../../../../test/support/seeded-random.ts'
 import {
   type TestCluster,
   type TestNode,
   testCluster,
   testClusterId,
   testNodeId,
-} from '../../support/test-authority.ts'
-import { bookWith, ofNode, signerOf } from '../support/eviction-support.ts'
-import { crossed, rootOfCluster } from '../support/rotation-support.ts'
-import { verifyEvictionList } from '../support/verify-eviction-list.ts'
+} from '../../../../../test/support/test-authority.ts'
+import {
+  createEvictionPublisher,
+  EVICTION_BEAT_MS,
+} from '../../../../packages/manager/src/nodes/eviction-publishing/eviction-publisher.ts'
 
 const HOUR_MS = 3_600_000
 const START = Date.UTC(2026, 10, 22)

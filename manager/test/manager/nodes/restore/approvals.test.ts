@@ -1,4 +1,4 @@
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/internal'
+import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
 import { testNodeId } from '../../../../../test/support/test-authority.ts'
 import { buildPinCommands, findPinnedKey, pinKey } from '../../../../packages/manager/src/ca/issuing/pinned-key.ts'

@@ -1,5 +1,5 @@
 import { NODE_READER_LABEL, WORK_REPORT_LABEL } from '@leastwise/contract'
-import { memoryLog } from '@leastwise/raftlog'
+import { memoryLog } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { testNodeId } from '../../../../../test/support/test-authority.ts'
 import { buildDuplicatedIdentityCommands } from '../../../../packages/manager/src/nodes/approval-reason.ts'

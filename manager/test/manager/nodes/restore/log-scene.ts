@@ -1,5 +1,5 @@
-import { parseZone, type Role } from '@leastwise/identity/internal'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { parseZone, type Role } from 'leastwise/identity'
+import { systemDigest } from 'leastwise/identity/node'
 import { hashPublicKey } from '../../../../../packages/tokens/src/token-hash.ts'
 import { type TestNode, testCluster } from '../../../../../test/support/test-authority.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../../packages/manager/src/state/cluster-decider.ts'

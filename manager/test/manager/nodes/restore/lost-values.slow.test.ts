@@ -1,5 +1,5 @@
-import { createTestbed } from '@leastwise/cluster/testing'
 import { errorCodeOf } from '@leastwise/contract'
+import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { until } from '../../../../../test/support/until.ts'
 import { BUILDS, clusterWith, HOUR_MS } from '../../../cluster/support/join-rule-rig.ts'

@@ -1,19 +1,18 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { openManager } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
 import { errorCodeOf, loadCredentials } from '@leastwise/contract'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { createPendingKey } from '@leastwise/mtls/key-file/next-key.ts'
+import { openManager } from 'leastwise'
+import { openAgent } from 'leastwise/agent'
 import {
   createCsr,
   formatCertificateChain,
   issueCertificate,
-  parseCertificateChain,
   parseClusterId,
   parseNodeId,
   type Role,
-  signEvictionList,
-} from '@leastwise/identity/internal'
-import { createPendingKey } from '@leastwise/identity/node/internal'
+} from 'leastwise/identity'
 import {
   systemClock as clock,
   createNodeKey,
@@ -23,9 +22,10 @@ import {
   openSigner,
   systemRandom as random,
   systemVerifier as verifier,
-} from '@leastwise/identity/node/parts'
-import type { NodeCredentials } from '@leastwise/swarm'
-import { openManagerLink } from '@leastwise/swarm/node'
+} from 'leastwise/identity/node/parts'
+import { signEvictionList } from 'leastwise/identity/parts'
+import type { NodeCredentials } from 'leastwise/swarm'
+import { openManagerLink } from 'leastwise/swarm/node'
 import { onTestFinished, vi } from 'vitest'
 import { copyData } from '../../../../../test/support/copy-data.ts'
 import { tempDir } from '../../../../../test/support/temp-dir.ts'

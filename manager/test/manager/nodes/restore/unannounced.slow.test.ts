@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { openAgent } from '@leastwise/cluster/agent'
+import { openAgent } from 'leastwise/agent'
 import { expect, it, onTestFinished } from 'vitest'
 import { testStore } from '../../../../../test/support/test-store.ts'
 import { until } from '../../../../../test/support/until.ts'

@@ -1,5 +1,5 @@
-import { verifyAudit } from '@leastwise/cluster'
 import * as fc from 'fast-check'
+import { verifyAudit } from 'leastwise'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../../../../test/support/until.ts'
 import { BASE } from '../../../cluster/support/join-rule-rig.ts'

@@ -1,4 +1,4 @@
-import { createConsole } from '@leastwise/console'
+import { createConsole } from 'leastwise/console'
 import { describe, expect, it } from 'vitest'
 import { openOperatorRig } from './operator-rig.ts'
 

@@ -1,5 +1,5 @@
-import { systemRandom } from '@leastwise/identity/node'
-import { createRoot } from '@leastwise/identity/x509'
+import { systemRandom } from 'leastwise/identity/node'
+import { createRoot } from 'leastwise/identity/x509'
 import { expect, it } from 'vitest'
 import { certificateFingerprint } from '../../../../packages/manager/src/ca/issuing/fingerprint.ts'
 import { listKnownKeys } from '../../../../packages/manager/src/operations/rights/known-keys.ts'

@@ -1,4 +1,4 @@
-import { secretCatalogue } from '@leastwise/secrets'
+import { secretCatalogue } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { createValueIndex } from '../../../../packages/manager/src/operations/rights/known-values.ts'
 

@@ -1,4 +1,4 @@
-import { connectManager, createIdentityFile } from '@leastwise/cluster/operator'
+import { connectManager, createIdentityFile } from 'leastwise/operator'
 import { describe, expect, it } from 'vitest'
 import { jobClaims } from '../../../../../test/support/jwt-issuer.ts'
 import { readRecords } from '../../../cluster/support/audit-records.ts'

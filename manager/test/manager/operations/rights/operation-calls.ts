@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { createIdentityFile, type OperatorRights, parseAddress } from '@leastwise/cluster/operator'
+import { createIdentityFile, type OperatorRights, parseAddress } from 'leastwise/operator'
 import type { OperationDefinition } from '../../../../packages/contract/src/calls/operation.ts'
 import { encodeRequest } from '../../../../packages/contract/src/calls/wire-form.ts'
 import { streamFromManager } from '../../../../packages/operator/src/client.ts'

@@ -1,6 +1,6 @@
-import { createTestbed } from '@leastwise/cluster/testing'
-import { createNodeKey } from '@leastwise/identity/node/parts'
-import { createCsr } from '@leastwise/identity/parts'
+import { createNodeKey } from 'leastwise/identity/node/parts'
+import { createCsr } from 'leastwise/identity/parts'
+import { createTestbed } from 'leastwise/testing'
 import { expect, it } from 'vitest'
 
 it("no operator is removed by a text that is one operator's name and begins the id of another", async () => {

@@ -1,9 +1,9 @@
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type ManagerEvent, type OperatorMethods, openManager } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
-import { connectManager, createIdentityFile, type OperatorRights } from '@leastwise/cluster/operator'
+import { type ManagerEvent, type OperatorMethods, openManager } from 'leastwise'
+import { openAgent } from 'leastwise/agent'
+import { connectManager, createIdentityFile, type OperatorRights } from 'leastwise/operator'
 import { onTestFinished } from 'vitest'
 
 /** Opens a manager with a port for operators, until the end of the test. */

@@ -1,5 +1,5 @@
-import { connectManager } from '@leastwise/cluster/operator'
-import { createConsole } from '@leastwise/console'
+import { createConsole } from 'leastwise/console'
+import { connectManager } from 'leastwise/operator'
 import { describe, expect, it } from 'vitest'
 import { jobClaims } from '../../../../../test/support/jwt-issuer.ts'
 import { BASE, ISSUER, signer } from '../../../cluster/support/join-rule-rig.ts'

@@ -1,5 +1,5 @@
-import { passphraseWrapper } from '@leastwise/raftlog/node'
-import { createPublisher, openPublisher } from '@leastwise/trust/node'
+import { passphraseWrapper } from 'leastwise/raftlog/node'
+import { createPublisher, openPublisher } from 'leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
 import { openOperatorRig, outcomeOf } from './operator-rig.ts'
 

@@ -10,7 +10,7 @@ import {
   removeTask,
   runTask,
 } from '@leastwise/contract'
-import { parseNodeId, parseZone } from '@leastwise/identity/parts'
+import { parseNodeId, parseZone } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { limitCaller } from '../../../../packages/manager/src/operations/rights/limit-caller.ts'
 import { decideCluster, evolveCluster } from '../../../../packages/manager/src/state/cluster-decider.ts'

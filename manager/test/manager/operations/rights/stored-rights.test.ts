@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { lookUpEntry } from '@leastwise/base'
-import { parseNodeId } from '@leastwise/identity'
+import { parseNodeId } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import { listMadeBy } from '../../../../packages/manager/src/operations/rights/made-credentials.ts'
 import { staysInZone } from '../../../../packages/manager/src/operations/rights/zone-commands.ts'

@@ -1,5 +1,5 @@
-import { parseNodeId, parseZone, type Role } from '@leastwise/identity/parts'
-import type { TokenHash } from '@leastwise/tokens/parts'
+import { parseNodeId, parseZone, type Role } from 'leastwise/identity/parts'
+import type { TokenHash } from 'leastwise/tokens/parts'
 import { parseSecretName } from '../../../../../packages/secrets/src/secret-name.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../../packages/manager/src/state/cluster-decider.ts'
 import type {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { SecretsError } from '@leastwise/secrets'
+import { SecretsError } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { pathsBelow } from '../../../../../test/architecture/repository.ts'
 import { ClusterError } from '../../../../packages/contract/src/errors.ts'

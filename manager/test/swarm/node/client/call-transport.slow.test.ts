@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { create, toBinary } from '@bufbuild/protobuf'
 import { ConnectError, createClient, type Transport } from '@connectrpc/connect'
 import { createGrpcTransport } from '@connectrpc/connect-node'
-import { ClientSession } from '@leastwise/base/node/connect'
+import { ClientSession } from '@leastwise/external/connect/client-session.ts'
 import { expect, it, onTestFinished } from 'vitest'
 import {
   AssignmentsMessageSchema,

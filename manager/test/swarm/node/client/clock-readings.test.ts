@@ -1,4 +1,4 @@
-import type { ClockSkew } from '@leastwise/identity/parts'
+import type { ClockSkew } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { createManagerClockSampler } from '../../../../packages/swarm/src/client/clock-readings.ts'
 

@@ -1,5 +1,5 @@
-import { systemClock } from '@leastwise/identity/node'
-import type { AssignmentChange, SwarmManager, TaskStatusUpdate } from '@leastwise/swarm'
+import { systemClock } from 'leastwise/identity/node'
+import type { AssignmentChange, SwarmManager, TaskStatusUpdate } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../../../../test/support/until.ts'
 import { probeAgent } from '../../../support/swarm-probe.ts'

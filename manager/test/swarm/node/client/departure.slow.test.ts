@@ -1,5 +1,5 @@
-import { systemClock, systemRandom } from '@leastwise/identity/node'
-import type { NodeCredentials } from '@leastwise/swarm'
+import { systemClock, systemRandom } from 'leastwise/identity/node'
+import type { NodeCredentials } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { createManagerPool } from '../../../../packages/swarm/src/client/manager-pool.ts'
 import { provideDepartureFunctions } from '../../../../packages/swarm/src/node/client/agent-departure.ts'

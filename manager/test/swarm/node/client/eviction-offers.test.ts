@@ -1,4 +1,4 @@
-import { type EvictionView, noEvictions } from '@leastwise/identity/internal'
+import { type EvictionView, noEvictions } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { createEvictionOffers } from '../../../../packages/swarm/src/node/client/session/eviction-offers.ts'
 

@@ -1,6 +1,6 @@
-import { IdentityError } from '@leastwise/identity'
+import { IdentityError } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { createPendingKey } from '../../../../../packages/identity/src/node/keys/next-key.ts'
+import { createPendingKey } from '../../../../../blocks/mtls/src/key-file/next-key.ts'
 import { testCluster } from '../../../../../test/support/test-authority.ts'
 import { hurriedClock } from '../../../support/hurried-clock.ts'
 import { probeAgent } from '../../../support/swarm-probe.ts'

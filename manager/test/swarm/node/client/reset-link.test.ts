@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { openManagerLink } from '@leastwise/swarm/node'
+import { openManagerLink } from 'leastwise/swarm/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { until } from '../../../../../test/support/until.ts'
 import { startManager } from '../../../support/swarm-server.ts'

@@ -1,4 +1,4 @@
-import { systemClock } from '@leastwise/identity/node'
+import { systemClock } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../../../../test/support/until.ts'
 import { createSessionPauses } from '../../../../packages/swarm/src/client/session-pauses.ts'

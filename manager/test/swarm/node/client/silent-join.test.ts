@@ -1,6 +1,6 @@
 import { Code, ConnectError } from '@connectrpc/connect'
-import { systemRandom } from '@leastwise/identity/node'
-import { joinCluster, type ManagerLink, openManagerLink } from '@leastwise/swarm/node'
+import { systemRandom } from 'leastwise/identity/node'
+import { joinCluster, type ManagerLink, openManagerLink } from 'leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
 import { startManager } from '../../../support/swarm-server.ts'
 

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { create, type DescMessage, fromBinary, toBinary } from '@bufbuild/protobuf'
-import { clientContextOptions } from '@leastwise/identity/node/parts'
-import type { NodeCredentials } from '@leastwise/swarm'
+import { clientContextOptions } from 'leastwise/identity/node/parts'
+import type { NodeCredentials } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../../../test/support/seeded-random.ts'
 import {

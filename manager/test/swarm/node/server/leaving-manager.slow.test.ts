@@ -1,7 +1,7 @@
 import { createSecureServer } from 'node:http2'
-import { serverContextOptions } from '@leastwise/identity/node/parts'
+import { serverContextOptions } from 'leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
-import { identityOf } from '../../../../../test/identity/support/tls-support.ts'
+import { identityOf } from '../../../../../test/blocks/mtls/support/tls-support.ts'
 import { lastLineOf, leavesAfterFirstCall } from '../../../../../test/support/leaving-peer.ts'
 import { testCluster } from '../../../../../test/support/test-authority.ts'
 
@@ -10,7 +10,7 @@ const ROUNDS = 30
 
 // As an agent's session does: when one call fails, the others are given up.
 const CLIENT = `
-  import { openManagerLink } from '@leastwise/swarm/node'
+  import { openManagerLink } from 'leastwise/swarm/node'
   const { address, bundle, rounds } = JSON.parse(process.env.LEASTWISE_TOLD)
   const begin = (answers) => answers[Symbol.asyncIterator]()
   let refused = 0

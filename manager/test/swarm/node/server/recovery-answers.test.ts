@@ -1,5 +1,5 @@
-import { systemClock, systemRandom } from '@leastwise/identity/node'
-import { createPendingKey } from '@leastwise/identity/node/internal'
+import { createPendingKey } from '@leastwise/mtls/key-file/next-key.ts'
+import { systemClock, systemRandom } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
 import { testCluster, testNodeId } from '../../../../../test/support/test-authority.ts'
 import { recoveryService } from '../../../../packages/swarm/src/manager/recovery.ts'

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
-import { systemClock } from '@leastwise/identity/node'
+import { systemClock } from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { seededRandom } from '../../../../../test/support/seeded-random.ts'
 import { nextSessionBackoff, randomFraction } from '../../../../packages/swarm/src/client/backoff.ts'

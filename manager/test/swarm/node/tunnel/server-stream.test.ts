@@ -1,5 +1,5 @@
 import { createContextValues, type HandlerContext } from '@connectrpc/connect'
-import { SwarmError } from '@leastwise/swarm'
+import { SwarmError } from 'leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { resetCallContextKey, serverStopsIteratorContextKey } from '../../../../packages/swarm/src/access.ts'
 import type { Waiting } from '../../../../packages/swarm/src/manager/port.ts'

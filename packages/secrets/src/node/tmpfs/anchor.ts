@@ -3,7 +3,7 @@
 
 import { closeSync, constants, fstatSync, openSync, readlinkSync, type Stats, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { hasProcFile } from '@leastwise/base/node'
+import { hasProcFile } from '@leastwise/base/node/platform.ts'
 import { SecretsError } from '../../errors.ts'
 
 /** The flags of open(2) for a directory. They refuse a symbolic link. */

@@ -3,7 +3,7 @@
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { equalBytes } from '@leastwise/base'
-import { inSlices } from '@leastwise/base/node'
+import { inSlices } from '@leastwise/base/node/in-slices.ts'
 import type { SecretFile } from '../../ports.ts'
 import { OPEN_FOR_READING } from './anchor.ts'
 

@@ -1,6 +1,6 @@
-import { chooseTmpfs } from '@leastwise/secrets/node/parts'
+import { chooseTmpfs } from '@leastwise/secrets/node/tmpfs/choose-tmpfs.ts'
 import { expect, it } from 'vitest'
-import { requires } from '../../../support/probes.ts'
+import { requires } from '../../../../support/probes.ts'
 import { failWith, mockFs } from '../mock-fs.ts'
 
 it('chooseTmpfs names each directory that it has tried, with its fault', requires('tmpfs'), () => {

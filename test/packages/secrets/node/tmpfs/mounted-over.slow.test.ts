@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { requires } from '../../../support/probes.ts'
-import { tempDir } from '../../../support/temp-dir.ts'
-import { compiled } from '../as-ordinary-user.ts'
+import { compiled } from '../../../../blocks/worker/as-ordinary-user.ts'
+import { requires } from '../../../../support/probes.ts'
+import { tempDir } from '../../../../support/temp-dir.ts'
 
 const UNSHARE = ['--mount', '--propagation', 'private']
 

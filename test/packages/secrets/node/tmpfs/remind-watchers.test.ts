@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { remindWatchers } from '../../../../packages/secrets/src/node/tmpfs/announce-set.ts'
-import { makeSets } from '../../../../packages/secrets/src/node/tmpfs/task-sets.ts'
-import { Secret } from '../../../../packages/secrets/src/secret.ts'
-import { requires } from '../../../support/probes.ts'
-import { tempDir } from '../../../support/temp-dir.ts'
+import { remindWatchers } from '../../../../../packages/secrets/src/node/tmpfs/announce-set.ts'
+import { makeSets } from '../../../../../packages/secrets/src/node/tmpfs/task-sets.ts'
+import { Secret } from '../../../../../packages/secrets/src/secret.ts'
+import { requires } from '../../../../support/probes.ts'
+import { tempDir } from '../../../../support/temp-dir.ts'
 import { mockFs } from '../mock-fs.ts'
 
 it('the reminder of watchers refuses a file of another file system', requires('tmpfs'), async () => {

@@ -1,6 +1,6 @@
 import { awaitUnlessAborted, createDeadline, joinSignals, type Notifier } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
-import { systemRandom } from '@leastwise/identity/node/internal'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import {
   type CheckedSocket,
   challengeUrlOf,

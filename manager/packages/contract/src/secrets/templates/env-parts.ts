@@ -1,5 +1,5 @@
+import type { Placeholder, Template } from '@leastwise/secrets/templates/placeholder.ts'
 import { piecesAt, quoteBareValues, readByNode, type Statement, statementsOf } from './env-statements.ts'
-import type { Placeholder, Template } from './placeholder.ts'
 import { inShell, unclearForShell } from './places.ts'
 
 /** A placeholder in a template. While the template is parsed, one letter at the offset `mark` replaces it. */

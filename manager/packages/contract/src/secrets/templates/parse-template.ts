@@ -1,9 +1,9 @@
 import { checkOneOf, checkString } from '@leastwise/base'
-import { SecretsError } from '../../errors.ts'
-import { isLongerThan } from '../../limits.ts'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { isLongerThan } from '@leastwise/secrets/limits.ts'
+import type { Escape } from '@leastwise/secrets/templates/escapes.ts'
+import type { Placeholder, Template } from '@leastwise/secrets/templates/placeholder.ts'
 import { envParts, type Mark } from './env-parts.ts'
-import type { Escape } from './escapes.ts'
-import type { Placeholder, Template } from './placeholder.ts'
 import { anywhere, type FindPlaces, inConfigparser, inIni, inJson, inShell, inUrl } from './places.ts'
 import { inYaml } from './yaml-places.ts'
 

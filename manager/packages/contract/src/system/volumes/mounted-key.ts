@@ -1,6 +1,7 @@
 import { accessSync, constants, realpathSync, statSync } from 'node:fs'
 import { dirname, sep } from 'node:path'
-import { tightenPermissions, warnOfPermissions } from '@leastwise/base/node'
+import { warnOfPermissions } from '@leastwise/storage/directory/file-rules.ts'
+import { tightenPermissions } from '@leastwise/storage/directory/tighten.ts'
 import { errorCodeOf } from '../../errors.ts'
 
 const SETGID_BIT = 0o2000

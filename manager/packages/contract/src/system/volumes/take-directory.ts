@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
-import { acquireSocketLock, openDirectories, translateSocketError } from '@leastwise/base/node'
+import { openDirectories } from '@leastwise/storage/directory/open-directories.ts'
+import { acquireSocketLock, translateSocketError } from '@leastwise/storage/directory/socket-lock.ts'
 import { ClusterError } from '../../errors.ts'
 import { workerSocketPath } from '../socket-paths.ts'
 

@@ -1,4 +1,4 @@
-import { unsignedNodes } from '@leastwise/identity/internal'
+import { unsignedNodes } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterStore } from '../../state/store.ts'
 
 /**

@@ -1,5 +1,5 @@
-import type { Certificate } from '@leastwise/identity/internal'
-import { systemDigest } from '@leastwise/identity/node/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
 
 /** The SHA-256 digest by which the log identifies a certificate, in lower-case hexadecimal. */
 export const certificateFingerprint = ({ der }: Certificate): string =>

@@ -1,15 +1,10 @@
 import { ClusterError } from '@leastwise/contract'
-import {
-  type Authority,
-  type Certificate,
-  type IssuingParts,
-  localAuthority,
-  longestLifetimeMs,
-  openAuthority,
-  parseCertificate,
-  type SigningAuthority,
-} from '@leastwise/identity/internal'
-import { openSigner } from '@leastwise/identity/node/internal'
+import { localAuthority, type SigningAuthority } from '@leastwise/external/ca/signing-authority.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { type Authority, openAuthority } from '@leastwise/identity/issuing/authority.ts'
+import { longestLifetimeMs } from '@leastwise/identity/issuing/issue.ts'
+import { openSigner } from '@leastwise/identity/node/signer.ts'
+import type { IssuingParts } from '@leastwise/membership/rotation/bundles.ts'
 import { decodePlainData, encodePlainData, readTypedFields } from '../../state/log/plain-data.ts'
 import { systemCrypto } from '../root/local-issuer.ts'
 

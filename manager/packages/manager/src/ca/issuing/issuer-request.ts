@@ -1,4 +1,5 @@
-import { type Certificate, parseCertificateChain } from '@leastwise/identity/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import { signStatement, verifySignedByCurrentManager } from '../../keys/signed-statements.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'

@@ -1,7 +1,11 @@
 import { joinSignals } from '@leastwise/base'
+import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import { errorCodeOf, type SteadyClock } from '@leastwise/contract'
-import { nodeOf, renewals, SKEW_TOLERANCE_MS, type Trigger, type Validity } from '@leastwise/identity/internal'
-import { systemRandom } from '@leastwise/identity/node/internal'
+import type { Validity } from '@leastwise/identity/certificate/validity.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { renewals } from '@leastwise/membership/renewal/renewal.ts'
+import { SKEW_TOLERANCE_MS } from '@leastwise/membership/renewal/skew.ts'
+import type { Trigger } from '@leastwise/membership/renewal/trigger.ts'
 import { certificateValidityOf } from '../../keys/identity-views.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 

@@ -1,16 +1,11 @@
 import { JOIN_RULE_CERTIFICATE_LIFETIME_MS, TEMPORARY_CERTIFICATE_LIFETIME_MS } from '@leastwise/contract'
-import {
-  type Csr,
-  formatCertificateChain,
-  type IssuingParts,
-  issuingPartsOf,
-  localAuthority,
-  MIN_LIFETIME_MS,
-  type NodeRecord,
-  parseClusterId,
-  parseCsr,
-  type SigningAuthority,
-} from '@leastwise/identity/internal'
+import { localAuthority, type SigningAuthority } from '@leastwise/external/ca/signing-authority.ts'
+import { parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { MIN_LIFETIME_MS } from '@leastwise/identity/issuing/lifetime.ts'
+import { type Csr, parseCsr } from '@leastwise/identity/request/csr.ts'
+import { formatCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import { type IssuingParts, issuingPartsOf } from '@leastwise/membership/rotation/bundles.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ManagerIssuer } from '../../ports/issuing.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'

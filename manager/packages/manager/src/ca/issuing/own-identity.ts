@@ -1,6 +1,7 @@
 import { createSerialQueue } from '@leastwise/base'
 import { errorCodeOf } from '@leastwise/contract'
-import { nodeOf, parseCertificateChain } from '@leastwise/identity/internal'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ManagerIdentity, ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ManagerIdentityUpdater } from '../../ports/own-identity.ts'

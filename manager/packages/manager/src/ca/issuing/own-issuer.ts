@@ -1,19 +1,14 @@
 import { createSerialQueue } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import {
-  type Certificate,
-  createCsr,
-  type IssuingParts,
-  issuingPartsOf,
-  listedIssuers,
-  MIN_LIFETIME_MS,
-  nodeOf,
-  parseCertificate,
-  type SigningAuthority,
-  viewOf,
-} from '@leastwise/identity/internal'
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/internal'
+import type { SigningAuthority } from '@leastwise/external/ca/signing-authority.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { MIN_LIFETIME_MS } from '@leastwise/identity/issuing/lifetime.ts'
+import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
+import { createCsr } from '@leastwise/identity/request/csr.ts'
+import { listedIssuers, viewOf } from '@leastwise/membership/eviction/eviction-view.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { type IssuingParts, issuingPartsOf } from '@leastwise/membership/rotation/bundles.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ManagerIssuer } from '../../ports/issuing.ts'

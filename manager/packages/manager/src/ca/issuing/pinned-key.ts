@@ -1,5 +1,5 @@
 import { keyFingerprint, type UnpinningAnswer } from '@leastwise/contract'
-import { type LocalSigner, openSigner } from '@leastwise/identity/node/internal'
+import { type LocalSigner, openSigner } from '@leastwise/identity/node/signer.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { isPinnedInKeyFile } from '../../state/older-data.ts'

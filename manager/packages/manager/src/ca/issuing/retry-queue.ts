@@ -1,6 +1,6 @@
 import { createBackoff, createNotifier } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
-import { IdentityError } from '@leastwise/identity/internal'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 
 /** Why a request could not be signed. */

@@ -1,15 +1,13 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { errorCodeOf } from '@leastwise/contract'
-import {
-  type Authority,
-  type Certificate,
-  DEFAULT_INTERMEDIATE_LIFETIME_MS,
-  issueIntermediate,
-  issuingPartsOf,
-  longestLifetimeMs,
-  parseCsr,
-  unsignedNodes,
-} from '@leastwise/identity/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { Authority } from '@leastwise/identity/issuing/authority.ts'
+import { longestLifetimeMs } from '@leastwise/identity/issuing/issue.ts'
+import { parseCsr } from '@leastwise/identity/request/csr.ts'
+import { DEFAULT_INTERMEDIATE_LIFETIME_MS } from '@leastwise/membership/intermediate/intermediate-grant.ts'
+import { issueIntermediate } from '@leastwise/membership/intermediate/issue-intermediate.ts'
+import { unsignedNodes } from '@leastwise/membership/membership/membership-state.ts'
+import { issuingPartsOf } from '@leastwise/membership/rotation/bundles.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { type IssuerRecord, MAX_LIVE_INTERMEDIATES } from '../../state/parts/issuer-list.ts'

@@ -1,4 +1,4 @@
-import type { FoundedAuthority } from '@leastwise/identity/internal'
+import type { FoundedAuthority } from '@leastwise/membership/rotation/founded.ts'
 
 /**
  * Whether the state of the root rotation allows connections under the old root to finish their requests. Returns false

@@ -1,5 +1,7 @@
 import { ClusterError, type IssueFrom } from '@leastwise/contract'
-import { type FoundedAuthority, parseCertificate, pemInFile } from '@leastwise/identity/internal'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { pemInFile } from '@leastwise/identity/pem/pem-file.ts'
+import type { FoundedAuthority } from '@leastwise/membership/rotation/founded.ts'
 import type { ExternalRootKeyAccess } from '../../ports/root-signer.ts'
 
 /**

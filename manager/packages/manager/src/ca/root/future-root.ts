@@ -1,4 +1,5 @@
-import { parseCertificate, type Rotation } from '@leastwise/identity/internal'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { Rotation } from '@leastwise/membership/rotation/rotation-state.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 
 const REPORT_INTERVAL_MS = 60_000

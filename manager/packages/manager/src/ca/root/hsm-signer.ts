@@ -1,12 +1,10 @@
 import { ClusterError } from '@leastwise/contract'
-import {
-  type Certificate,
-  IdentityError,
-  type IdentityErrorCode,
-  type Signer,
-  verifyingSigner,
-} from '@leastwise/identity/internal'
-import { openPkcs11, type Pkcs11Token, systemVerifier } from '@leastwise/identity/node/internal'
+import { openPkcs11, type Pkcs11Token } from '@leastwise/external/hsm/open-pkcs11.ts'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { IdentityError, type IdentityErrorCode } from '@leastwise/identity/errors.ts'
+import { verifyingSigner } from '@leastwise/identity/issuing/signer-check.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import type { Signer } from '@leastwise/identity/ports.ts'
 import type { LocalRootSigner } from '../../ports/root-signer.ts'
 
 /**

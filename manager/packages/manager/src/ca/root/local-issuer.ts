@@ -1,15 +1,13 @@
+import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
 import { ClusterError } from '@leastwise/contract'
-import {
-  type Authority,
-  type AuthorityRoot,
-  type FoundedAuthority,
-  type IssuingParts,
-  type LocalAuthorityOptions,
-  openAuthority,
-  parseCertificate,
-  type Signer,
-} from '@leastwise/identity/internal'
-import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node/internal'
+import type { LocalAuthorityOptions } from '@leastwise/external/ca/signing-authority.ts'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { type Authority, openAuthority } from '@leastwise/identity/issuing/authority.ts'
+import { openSigner, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import type { Signer } from '@leastwise/identity/ports.ts'
+import type { IssuingParts } from '@leastwise/membership/rotation/bundles.ts'
+import type { FoundedAuthority } from '@leastwise/membership/rotation/founded.ts'
+import type { AuthorityRoot } from '@leastwise/membership/rotation/rotation-state.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
 
 /** The system's random generator, signature verifier and digest function, for creating certificates. */

@@ -1,14 +1,11 @@
 import { ClusterError } from '@leastwise/contract'
-import {
-  type Certificate,
-  importAuthority,
-  parseCertificateChain,
-  parseTrustBundle,
-  pemInFile,
-  selfSignedRoot,
-  verifyTrustBundleRoots,
-} from '@leastwise/identity/internal'
-import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { selfSignedRoot } from '@leastwise/identity/issuing/self-signed-root.ts'
+import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node/signer.ts'
+import { pemInFile } from '@leastwise/identity/pem/pem-file.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
+import { importAuthority } from '@leastwise/membership/rotation/import-authority.ts'
 import type { NewRoot, RootSigner } from '../../ports/root-signer.ts'
 import { systemCrypto } from './local-issuer.ts'
 

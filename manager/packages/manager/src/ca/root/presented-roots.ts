@@ -1,14 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
-import {
-  type FoundedAuthority,
-  IdentityError,
-  observePresented,
-  parseCertificateChain,
-  type RootObservation,
-  rotationRootsOf,
-} from '@leastwise/identity/internal'
-import { observePeer, systemVerifier } from '@leastwise/identity/node/internal'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { rotationRootsOf } from '@leastwise/membership/rotation/bundles.ts'
+import type { FoundedAuthority } from '@leastwise/membership/rotation/founded.ts'
+import type { RootObservation } from '@leastwise/membership/rotation/rotation-messages.ts'
+import { observePeer } from '@leastwise/swarm/node/phased-rotation/observe-peer.ts'
+import { observePresented } from '@leastwise/swarm/phased-rotation/observe.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 

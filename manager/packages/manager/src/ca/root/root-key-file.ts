@@ -8,8 +8,9 @@ import {
   syncDirectory,
   writePrivateFile,
 } from '@leastwise/contract'
-import type { Certificate, Signer } from '@leastwise/identity/internal'
-import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node/signer.ts'
+import type { Signer } from '@leastwise/identity/ports.ts'
 import type { LocalRootSigner } from '../../ports/root-signer.ts'
 import { doNothing } from './new-root.ts'
 

@@ -1,13 +1,9 @@
 import { ClusterError } from '@leastwise/contract'
-import {
-  type AuthorityRoot,
-  type Certificate,
-  CROSS_SIGNED_LIFETIME_MS,
-  crossSignRoot,
-  type FoundedAuthority,
-  parseCertificate,
-  type Signer,
-} from '@leastwise/identity/internal'
+import { CROSS_SIGNED_LIFETIME_MS, crossSignRoot } from '@leastwise/external/ca/cross-sign.ts'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { Signer } from '@leastwise/identity/ports.ts'
+import type { FoundedAuthority } from '@leastwise/membership/rotation/founded.ts'
+import type { AuthorityRoot } from '@leastwise/membership/rotation/rotation-state.ts'
 import type { NewRoot, RootSigner } from '../../ports/root-signer.ts'
 import { testExternalCa } from './external-ca.ts'
 import { openCurrentIssuer, ROOT_KEY_MISSING_MESSAGE, systemCrypto } from './local-issuer.ts'

@@ -1,9 +1,9 @@
 // Streams signed eviction lists to subscribed peers. Each peer gets the evictions that it lacks at once, and otherwise
 // an empty list as a heartbeat. So it can tell a quiet publisher from one that is cut off.
 
-import type { Clock } from '../../ports.ts'
-import { sleepOrWake } from '../../renewal/sleep-or-wake.ts'
-import { createSchedule } from '../renewal-batches/schedule.ts'
+import type { Clock } from '@leastwise/identity/ports.ts'
+import { createSchedule } from '@leastwise/membership/renewal/schedule.ts'
+import { sleepOrWake } from '@leastwise/membership/renewal/sleep-or-wake.ts'
 
 /** One message of a signed eviction list. A large list is sent as several messages. */
 export type Piece = Uint8Array<ArrayBuffer>

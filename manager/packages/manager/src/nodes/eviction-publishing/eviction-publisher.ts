@@ -3,15 +3,24 @@
 // blocks newer ones. Signed lists are cached, because thousands of peers need the same one.
 
 import { DIGEST, FUNCTION, optional, RANDOM, type Rules, readOptions, readPureOptions } from '@leastwise/base'
-import type { ClusterId } from '../../certificate/node-identity.ts'
-import type { Eviction } from '../../eviction/eviction.ts'
-import { type EvictionBook, evictionsSince, packedIn, RESTORED_LEAP } from '../../eviction/eviction-book.ts'
-import { encodeEviction, entriesOf } from '../../eviction/eviction-codec.ts'
-import { EVICTION_LIST_LIFETIME_MS, type ListHead, MAX_EVICTION_LIST_LIFETIME_MS } from '../../eviction/list-codec.ts'
-import { cutIntoParts } from '../../eviction/list-parts.ts'
-import { type ListSigner, signList } from '../../eviction/signed-list.ts'
-import { CLOCK, CLUSTER_ID, MILLISECONDS, SIGNAL } from '../../helpers/rules.ts'
-import type { Clock, Digest, RandomSource } from '../../ports.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { CLOCK, CLUSTER_ID, MILLISECONDS, SIGNAL } from '@leastwise/identity/helpers/rules.ts'
+import type { Clock, Digest, RandomSource } from '@leastwise/identity/ports.ts'
+import type { Eviction } from '@leastwise/membership/eviction/eviction.ts'
+import {
+  type EvictionBook,
+  evictionsSince,
+  packedIn,
+  RESTORED_LEAP,
+} from '@leastwise/membership/eviction/eviction-book.ts'
+import { encodeEviction, entriesOf } from '@leastwise/membership/eviction/eviction-codec.ts'
+import {
+  EVICTION_LIST_LIFETIME_MS,
+  type ListHead,
+  MAX_EVICTION_LIST_LIFETIME_MS,
+} from '@leastwise/membership/eviction/list-codec.ts'
+import { cutIntoParts } from '@leastwise/membership/eviction/list-parts.ts'
+import { type ListSigner, signList } from '@leastwise/membership/eviction/signed-list.ts'
 import { EvictionFollowers, type SignedPieces } from './eviction-followers.ts'
 
 /**

@@ -1,5 +1,7 @@
 import { errorCodeOf, type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
-import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS, trustedTime } from '@leastwise/identity/internal'
+import { evictionsIn } from '@leastwise/membership/eviction/eviction-book.ts'
+import { trustedTime } from '@leastwise/membership/eviction/trusted-time.ts'
+import { MAX_INTERMEDIATE_LIFETIME_MS } from '@leastwise/membership/membership/membership.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { buildExpireKeptGrantsCommands } from '../../state/kept-grants.ts'

@@ -1,11 +1,7 @@
 import { createBackoff } from '@leastwise/base'
-import {
-  type EvictionBook,
-  evictionBook,
-  evictionsSince,
-  IdentityError,
-  type Revocation,
-} from '@leastwise/identity/internal'
+import type { Revocation } from '@leastwise/external/ca/revoke.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { type EvictionBook, evictionBook, evictionsSince } from '@leastwise/membership/eviction/eviction-book.ts'
 import { FIRST_SIGNING_RETRY_PAUSE_MS, MAX_SIGNING_RETRY_PAUSE_MS } from '../../ca/issuing/retry-queue.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'

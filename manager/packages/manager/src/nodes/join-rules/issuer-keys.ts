@@ -1,6 +1,7 @@
 import { awaitUnlessAborted, createDeadline } from '@leastwise/base'
-import { type HttpResponse, systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
+import type { HttpResponse } from '@leastwise/mtls/http/send-request.ts'
 import { quoteClaim } from '@leastwise/peer'
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from 'jose'
 import { sendVerifiedRequest } from '../../sources/verified-request.ts'

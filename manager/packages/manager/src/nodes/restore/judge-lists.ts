@@ -1,16 +1,11 @@
-import {
-  type Certificate,
-  type ClusterId,
-  isEvicted,
-  isNodeEvicted,
-  isSerialEvicted,
-  nodeOf,
-  operatorWithId,
-  parseCertificateChain,
-  parseNodeSubject,
-  readListedRemovals,
-} from '@leastwise/identity/internal'
-import { systemVerifier } from '@leastwise/identity/node/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { type ClusterId, parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { isNodeEvicted, isSerialEvicted } from '@leastwise/membership/eviction/eviction-set.ts'
+import { isEvicted, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { operatorWithId } from '@leastwise/membership/operator/operators.ts'
+import { readListedRemovals } from '@leastwise/swarm/restored-managers/offered-list.ts'
 import { certificateFingerprint } from '../../ca/issuing/fingerprint.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { lastRestoreTimeOf } from '../../state/last-restore.ts'

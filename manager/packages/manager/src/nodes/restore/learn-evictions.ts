@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { createSerialQueue } from '@leastwise/base'
-import { IdentityError } from '@leastwise/identity/internal'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { lastRestoreTimeOf } from '../../state/last-restore.ts'
 import type { PresenceTracker } from '../../state/presence-tracker.ts'

@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { evictionOf, isEvicted } from '@leastwise/identity/internal'
+import { evictionOf, isEvicted } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { buildUnknownEvictionCommand, lostCertificatesEndOf } from '../../state/eviction-commands.ts'
 import { lastRestoreTimeOf } from '../../state/last-restore.ts'

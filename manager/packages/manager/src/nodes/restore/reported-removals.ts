@@ -1,5 +1,5 @@
 import { evictNode } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { buildEvictionCommands, buildUnknownEvictionCommand } from '../../state/eviction-commands.ts'
 import { buildAuditCommand } from '../../state/parts/audit-trail.ts'

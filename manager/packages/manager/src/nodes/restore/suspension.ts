@@ -1,5 +1,5 @@
-import { listNodes } from '@leastwise/identity/internal'
-import { listTokens } from '@leastwise/tokens/internal'
+import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
+import { listTokens } from '@leastwise/tokens/registry/state.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { lostLifetimeOf } from '../../state/eviction-commands.ts'
 import { buildAuditCommand } from '../../state/parts/audit-trail.ts'

@@ -1,21 +1,18 @@
 import { valuesOfMap } from '@leastwise/base'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { ClusterError, TEMPORARY_CERTIFICATE_LIFETIME_MS } from '@leastwise/contract'
-import {
-  IdentityError,
-  isEvicted,
-  isNodeEvicted,
-  isSerialEvicted,
-  managerOfIntermediate,
-  type NodeRecord,
-  nodeOf,
-  operatorWithId,
-  parseCertificateChain,
-  parseCsr,
-  parseNodeId,
-  parseZone,
-} from '@leastwise/identity/internal'
-import { systemDigest } from '@leastwise/identity/node/internal'
-import { hashPublicKey, listTokens } from '@leastwise/tokens/internal'
+import { parseNodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { parseCsr } from '@leastwise/identity/request/csr.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { isNodeEvicted, isSerialEvicted } from '@leastwise/membership/eviction/eviction-set.ts'
+import { managerOfIntermediate } from '@leastwise/membership/intermediate/intermediate-manager.ts'
+import { isEvicted, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import { operatorWithId } from '@leastwise/membership/operator/operators.ts'
+import { listTokens } from '@leastwise/tokens/registry/state.ts'
+import { hashPublicKey } from '@leastwise/tokens/token-hash.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { WaitingRequest } from '../../state/fleet-reports.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'

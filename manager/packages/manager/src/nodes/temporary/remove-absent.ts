@@ -1,5 +1,5 @@
 import { evictNode, type Job, type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
 import { watchMembers } from '../watch-members.ts'

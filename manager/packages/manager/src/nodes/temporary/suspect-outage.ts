@@ -1,4 +1,4 @@
-import type { NodeRecord } from '@leastwise/identity/internal'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import { type Absences, absenceOf } from '../../state/parts/absences.ts'
 import type { PresenceTracker } from '../../state/presence-tracker.ts'
 

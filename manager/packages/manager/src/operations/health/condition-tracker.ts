@@ -1,5 +1,5 @@
 import { CONDITION_KINDS, type Condition, conditionIdentityFieldsOf } from '@leastwise/contract'
-import type { SecretSummary } from '@leastwise/secrets/internal'
+import type { SecretSummary } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { JoinRefusalReporter } from '../../nodes/join-refusals.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { HealthConditionTracker } from '../../ports/condition-tracker.ts'

@@ -1,14 +1,14 @@
 import { valuesOfMap } from '@leastwise/base'
 import type { Condition } from '@leastwise/contract'
-import { listNodes } from '@leastwise/identity/internal'
+import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
+import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
 import {
   changedSecrets,
   grantOf,
   inspectSecret,
   listSecrets,
-  secretCatalogue,
   secretVersions,
-} from '@leastwise/secrets/internal'
+} from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { toExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { StaleSecret } from '../../secrets/sources/staleness.ts'

@@ -6,7 +6,7 @@ import {
   type NodeAnswer,
   type Warning,
 } from '@leastwise/contract'
-import { listNodes } from '@leastwise/identity/internal'
+import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
 import { certificateValidityOf } from '../../keys/identity-views.ts'
 import { currentRootCertificate } from '../../state/founded-cluster.ts'
 import { newestAuditNumberOf, oldestAuditNumberOf } from '../../state/parts/audit-trail.ts'

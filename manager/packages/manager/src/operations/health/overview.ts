@@ -1,6 +1,7 @@
 import { valuesOfMap } from '@leastwise/base'
 import { type NodeAnswer, type OverviewAnswer } from '@leastwise/contract'
-import { listNodes, type NodeRecord } from '@leastwise/identity/internal'
+import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { TASK_STATES } from '../../state/parts/task-list.ts'
 import { nodeStateOf, toNodeAnswer } from '../node-answer.ts'

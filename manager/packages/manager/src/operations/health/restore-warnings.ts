@@ -1,5 +1,5 @@
 import type { Warning } from '@leastwise/contract'
-import type { NodeRecord } from '@leastwise/identity/internal'
+import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import { listReportedRemovals } from '../../nodes/restore/reported-removals.ts'
 import { listLostValues } from '../../secrets/lost-values.ts'
 import { hasRootRotatedSinceBackup } from '../../state/audit/last-backup.ts'

@@ -1,5 +1,6 @@
 import type { SecretReader } from '@leastwise/contract'
-import { reachOf, type SecretSummary } from '@leastwise/secrets/internal'
+import type { SecretSummary } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { reachOf } from '@leastwise/secrets/catalogue/reach.ts'
 import type { ExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import { STATE_PART_NAMES, typedStateParts } from '../../state/cluster-decider.ts'
 import type { ClusterState, StatePartName, StatesByPart } from '../../state/cluster-state.ts'

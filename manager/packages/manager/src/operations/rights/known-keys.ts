@@ -9,7 +9,8 @@ import {
   stopAutolock,
   unlockManager,
 } from '@leastwise/contract'
-import { nodeOf, parseCertificate } from '@leastwise/identity/internal'
+import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { certificateFingerprint } from '../../ca/issuing/fingerprint.ts'
 import { findAuditRecords } from '../../state/audit/find-records.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'

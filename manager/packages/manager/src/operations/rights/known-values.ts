@@ -1,13 +1,9 @@
 import { randomInt } from 'node:crypto'
 import { looksLikeSetting } from '@leastwise/contract'
-import {
-  inspectSecret,
-  type SecretCatalogueState,
-  secretCatalogue,
-  secretVersions,
-  touchedSecrets,
-  validValuesOf,
-} from '@leastwise/secrets/internal'
+import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
+import { inspectSecret, secretVersions, validValuesOf } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import { touchedSecrets } from '../../secrets/touched-secrets.ts'
 
 // A shorter value, such as a port or a user name, occurs in texts by chance.
 // Limit: a value that is masked for an operator with fewer rights. Allowed: at least `MIN_MASKED_CHARS` characters.

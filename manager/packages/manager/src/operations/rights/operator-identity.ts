@@ -1,14 +1,10 @@
 import type { OperatorIdentityAnswer, OperatorRights } from '@leastwise/contract'
-import {
-  type Certificate,
-  type Csr,
-  issueOperatorCertificate,
-  type NodeId,
-  operatorWithId,
-  parseCertificate,
-  parseClusterId,
-  trustBundleOf,
-} from '@leastwise/identity/internal'
+import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { type NodeId, parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Csr } from '@leastwise/identity/request/csr.ts'
+import { issueOperatorCertificate } from '@leastwise/membership/operator/issue-operator.ts'
+import { operatorWithId } from '@leastwise/membership/operator/operators.ts'
+import { trustBundleOf } from '@leastwise/membership/rotation/bundles.ts'
 import { formatEvictionsPemBlock } from '@leastwise/operator'
 import { certificateFingerprint } from '../../ca/issuing/fingerprint.ts'
 import { openCurrentIssuer, systemCrypto } from '../../ca/root/local-issuer.ts'

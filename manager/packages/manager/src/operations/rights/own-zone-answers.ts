@@ -59,7 +59,7 @@ import {
   updateSecret,
   updateService,
 } from '@leastwise/contract'
-import type { SecretVersion } from '@leastwise/secrets/internal'
+import type { SecretVersion } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import { EVENT, OVERVIEW, RECORD, STATUS } from './own-zone-health.ts'
 import {
   GRANT,

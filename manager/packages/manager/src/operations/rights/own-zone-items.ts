@@ -1,5 +1,5 @@
 import type * as Contract from '@leastwise/contract'
-import { listOperators } from '@leastwise/identity/internal'
+import { listOperators } from '@leastwise/membership/operator/operators.ts'
 import { rightsOf } from '../../state/parts/identity/rights.ts'
 import { isLimitedToZone, type ZoneView } from '../../state/zone-contents.ts'
 import { CONDITIONS } from './own-zone-health.ts'

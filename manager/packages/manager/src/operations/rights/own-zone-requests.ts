@@ -1,6 +1,6 @@
 import { valuesOfMap } from '@leastwise/base'
 import { type AnyOperation, applyService, ClusterError, createService, forgetServiceVolume } from '@leastwise/contract'
-import { listNodes } from '@leastwise/identity/internal'
+import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
 import { findNode, MIN_NODE_ID_PREFIX_CHARS } from '../../nodes/find-node.ts'
 import { findSecret } from '../../secrets/find-secret.ts'
 import { parseExternalSecretReference } from '../../secrets/sources/sourced-reference.ts'

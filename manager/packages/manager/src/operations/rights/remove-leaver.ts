@@ -1,6 +1,7 @@
 import { valuesOfMap } from '@leastwise/base'
 import { type Actor, ClusterError, formatCredential, type OperatorRemoval } from '@leastwise/contract'
-import { listOperators, type OperatorRecord, parseZone } from '@leastwise/identity/internal'
+import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { listOperators, type OperatorRecord } from '@leastwise/membership/operator/operators.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { makerOf } from '../../state/parts/identity/makers.ts'
 import { jobOf, rightsOf } from '../../state/parts/identity/rights.ts'

@@ -11,7 +11,7 @@ import {
   signReceipts,
   toPublicError,
 } from '@leastwise/contract'
-import type { SecretsError } from '@leastwise/secrets/internal'
+import type { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { wordingOfError } from '../../state/wording/error-wording.ts'
 import type { Caller } from '../caller-check.ts'

@@ -1,6 +1,6 @@
 import { lookUpEntry } from '@leastwise/base'
-import { nodeOf } from '@leastwise/identity/internal'
-import { listTokens } from '@leastwise/tokens/internal'
+import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { listTokens } from '@leastwise/tokens/registry/state.ts'
 import { findService } from '../../state/parts/service-list.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 import { formatWording, type Mention, type Wording } from '../../state/wording/wording.ts'

@@ -1,5 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { parseReference, parseSecretName, type Reference } from '@leastwise/secrets/internal'
+import { parseReference, type Reference } from '@leastwise/secrets/reference.ts'
+import { parseSecretName } from '@leastwise/secrets/secret-name.ts'
 
 /**
  * A task's reference to the value at `SOURCE:PATH`. If `from` is null, it refers to a secret of the cluster by name.

@@ -1,5 +1,6 @@
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import { MAX_LABELS, SecretsError } from '@leastwise/secrets/internal'
+import { SecretsError } from '@leastwise/secrets/errors.ts'
+import { MAX_LABELS } from '@leastwise/secrets/limits.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ExternalSecretIndex } from './sourced-index.ts'
 import {

@@ -1,5 +1,5 @@
 import { approveNode } from '@leastwise/contract'
-import { RECOVERY_APPROVAL_MS } from '@leastwise/identity/internal'
+import { RECOVERY_APPROVAL_MS } from '@leastwise/membership/recovery/recoveries.ts'
 import { type AuditTrail, listAuditRecords } from '../parts/audit-trail.ts'
 
 /** Only the newest records are searched, so that a full trail does not delay the answer. */

@@ -1,13 +1,9 @@
 import { createHash } from 'node:crypto'
 import { looksLikeSetting } from '@leastwise/contract'
-import {
-  inspectSecret,
-  type SecretCatalogueState,
-  secretCatalogue,
-  secretVersions,
-  touchedSecrets,
-  validValuesOf,
-} from '@leastwise/secrets/internal'
+import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
+import { inspectSecret, secretVersions, validValuesOf } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import { touchedSecrets } from '../../secrets/touched-secrets.ts'
 import type { ClusterState } from '../cluster-state.ts'
 import { reachesZone } from '../zone-contents.ts'
 

@@ -1,18 +1,20 @@
 import { createNotifier } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
-import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog } from '@leastwise/raftlog/internal'
 import {
   type LogStore as BareStore,
   checkEntrySize,
   type LogStoreRules,
   openLogStore as openBareStore,
   type ResumableStore,
-} from '@leastwise/raftlog/node/internal'
+} from '@leastwise/log/app-state/log-store.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
+import { MAX_ENTRY_BYTES } from '@leastwise/raftlog/entry.ts'
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { createStateFollowFunction, type FollowState } from './follow.ts'
 import { encodePlainData } from './plain-data.ts'
 import { createBatchedNotify, createWatchFunction } from './state-changes.ts'
 
-export { LOG_ENTRIES_BETWEEN_SNAPSHOTS, type StateChange } from '@leastwise/raftlog/node/internal'
+export { LOG_ENTRIES_BETWEEN_SNAPSHOTS, type StateChange } from '@leastwise/log/app-state/log-store.ts'
 
 /** A state in an encrypted log, whose changes can be watched. */
 export interface LogStore<State, Command, Event = unknown> extends BareStore<State, Command, Event> {

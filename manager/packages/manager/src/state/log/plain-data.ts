@@ -2,9 +2,9 @@ import { ClusterError } from '@leastwise/contract'
 import {
   decodePlainData as decode,
   decodePlainDataListItems as decodeListItems,
-} from '@leastwise/raftlog/node/internal'
+} from '@leastwise/log/app-state/plain-data.ts'
 
-export { createListWriter, encodePlainData } from '@leastwise/raftlog/node/internal'
+export { createListWriter, encodePlainData } from '@leastwise/log/app-state/plain-data.ts'
 
 /** @throws {@link ClusterError} `JOURNAL_UNREADABLE` for bytes that `encodePlainData` did not write. */
 export const decodePlainData = (bytes: Uint8Array): unknown => decode(bytes, ClusterError)

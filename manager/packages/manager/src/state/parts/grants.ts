@@ -1,6 +1,7 @@
 import { lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '@leastwise/base'
-import { listNodes, type Membership } from '@leastwise/identity/internal'
-import { listSecrets, type SecretCatalogueState } from '@leastwise/secrets/internal'
+import { listNodes, type Membership } from '@leastwise/membership/membership/membership-state.ts'
+import { listSecrets } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import type { StatePart } from '../state-part.ts'
 import { say, withWhy } from '../wording/wording.ts'
 import {

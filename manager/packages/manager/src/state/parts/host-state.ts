@@ -1,5 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { type AppStateRecord, StateHistory } from '@leastwise/raftlog/node/internal'
+import { StateHistory } from '@leastwise/log/app-state/history.ts'
+import type { AppStateRecord } from '@leastwise/log/app-state/records.ts'
 import type { StatePart } from '../state-part.ts'
 
 export type AppStateEvent = AppStateRecord & { readonly name: string }

@@ -7,8 +7,8 @@ import {
   withoutEntry,
 } from '@leastwise/base'
 import type { RadiusStep } from '@leastwise/contract'
-import { type Membership, nodeOf } from '@leastwise/identity/internal'
-import { listSecrets, type SecretSummary } from '@leastwise/secrets/internal'
+import { type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { listSecrets, type SecretSummary } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { StatePart } from '../state-part.ts'
 import { say, withWhy } from '../wording/wording.ts'
 import { findSecretsExposedToNode, type SecretDeliveries } from './secret-exposure.ts'

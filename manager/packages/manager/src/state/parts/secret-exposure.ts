@@ -1,6 +1,7 @@
 import { valuesOfMap } from '@leastwise/base'
 import { findFirstVersionWithSameValue } from '@leastwise/contract'
-import { type SecretCatalogueState, secretVersions } from '@leastwise/secrets/internal'
+import { secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import { mention, say, type Wording } from '../wording/wording.ts'
 import { type GrantsState, indexEntriesOf, type NodeReaderRecord } from './grant-book.ts'
 import { listStoredReceipts, type ReceiptsState } from './receipt-book.ts'

@@ -1,13 +1,13 @@
 import { valuesOfMap } from '@leastwise/base'
 import type { RadiusStep } from '@leastwise/contract'
-import { type Membership, nodeOf } from '@leastwise/identity/internal'
+import { type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import {
   inspectSecret,
   listSecrets,
-  type SecretCatalogueState,
   type SecretSummary,
   secretVersions,
-} from '@leastwise/secrets/internal'
+} from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import type { BreakIn } from '../incident.ts'
 import { mention, say, verbatim, type Wording, withWhy } from '../wording/wording.ts'
 import { findGrantForNode } from './grant-book.ts'

@@ -1,4 +1,5 @@
-import { filesOf, type Template } from '@leastwise/secrets/internal'
+import { filesOf } from '@leastwise/contract/secrets/templates/template.ts'
+import type { Template } from '@leastwise/secrets/templates/placeholder.ts'
 import type { TaskRecord } from './task-records.ts'
 
 /** The names of the files, templates and environment variables through which a task reads one secret. */

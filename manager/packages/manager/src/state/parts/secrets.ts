@@ -1,16 +1,16 @@
+import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
+import type { SecretCatalogueCommand } from '@leastwise/secrets/catalogue/catalogue-commands.ts'
+import type { SecretCatalogueEvent } from '@leastwise/secrets/catalogue/catalogue-events.ts'
 import {
   catalogueHistory,
   inspectSecret,
   listSecrets,
-  MAX_VERSIONS,
-  type SecretCatalogueCommand,
-  type SecretCatalogueEvent,
-  type SecretCatalogueState,
   type SecretDetails,
   type SecretVersion,
-  secretCatalogue,
   secretVersions,
-} from '@leastwise/secrets/internal'
+} from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import { MAX_VERSIONS } from '@leastwise/secrets/limits.ts'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
 import { say, verbatim, withWhy } from '../wording/wording.ts'

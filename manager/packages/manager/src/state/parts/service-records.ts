@@ -1,6 +1,6 @@
 import { type ImmutableMap, lookUpEntry, valuesOfMap } from '@leastwise/base'
 import type { NodeLabels, ResolvedImage, TaskDefinitionRequest } from '@leastwise/contract'
-import type { Reference } from '@leastwise/secrets/internal'
+import type { Reference } from '@leastwise/secrets/reference.ts'
 import type { ActualService, ServiceCopy } from '../../planner/plan-types.ts'
 import type { TaskDefinition } from './decide-tasks.ts'
 

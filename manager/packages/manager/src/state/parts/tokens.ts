@@ -1,11 +1,7 @@
-import { type Membership, nodeOf } from '@leastwise/identity/internal'
-import {
-  listTokens,
-  type TokenCommand,
-  type TokenEvent,
-  type TokenRegistry,
-  tokenRegistry,
-} from '@leastwise/tokens/internal'
+import { type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import type { TokenEvent } from '@leastwise/tokens/registry/events.ts'
+import { type TokenCommand, tokenRegistry } from '@leastwise/tokens/registry/registry.ts'
+import { listTokens, type TokenRegistry } from '@leastwise/tokens/registry/state.ts'
 import { describeReachOfNewWorker } from '../reach.ts'
 import type { StatePart } from '../state-part.ts'
 import { say, verbatim, type Wording, withWhy } from '../wording/wording.ts'

@@ -1,12 +1,7 @@
 import { ClusterError } from '@leastwise/contract'
-import {
-  type Certificate,
-  type NodeId,
-  parseSpiffeId,
-  type SpiffeId,
-  spiffeIdOf,
-  type TrustDomain,
-} from '@leastwise/identity/internal'
+import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseSpiffeId, type SpiffeId, spiffeIdOf, type TrustDomain } from '@leastwise/identity/spiffe/spiffe-id.ts'
 import type { StatePart } from '../state-part.ts'
 
 /** The cluster's trust domain; null if it has none. */

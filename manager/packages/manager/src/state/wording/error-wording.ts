@@ -1,7 +1,7 @@
 import { type ClusterErrorCode, toPublicError } from '@leastwise/contract'
-import type { IdentityErrorCode } from '@leastwise/identity/internal'
-import { SecretsError, type SecretsErrorCode } from '@leastwise/secrets/internal'
-import type { TokenErrorCode } from '@leastwise/tokens/internal'
+import type { IdentityErrorCode } from '@leastwise/identity/errors.ts'
+import { SecretsError, type SecretsErrorCode } from '@leastwise/secrets/errors.ts'
+import type { TokenErrorCode } from '@leastwise/tokens/errors.ts'
 import { aboutAllZones, findWording, formatWording, mention, verbatim, type Wording, withWording } from './wording.ts'
 
 /** Creates an error whose message names items. */

@@ -1,10 +1,8 @@
-import {
-  type Anchoring,
-  acceptRolledBackLog,
-  type DerivedKeyWrapper,
-  type SealedLog,
-} from '@leastwise/raftlog/internal'
-import { type LogOptions, openLog, openReopenableLog, type ReopenableLog } from '@leastwise/raftlog/node/internal'
+import { type Anchoring, acceptRolledBackLog } from '@leastwise/log/anchor/anchoring.ts'
+import type { DerivedKeyWrapper } from '@leastwise/log/keys/derived-wrapper.ts'
+import { type LogOptions, openLog } from '@leastwise/log/open/open-log.ts'
+import { openReopenableLog, type ReopenableLog } from '@leastwise/log/open/reopenable-log.ts'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
 import { rethrowWithRollbackHint } from '../../founding/rollback-refusal.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 

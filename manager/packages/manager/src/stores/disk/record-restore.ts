@@ -1,5 +1,5 @@
 import type { RadiusStep } from '@leastwise/contract'
-import type { SealedLog } from '@leastwise/raftlog/internal'
+import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
 import { decideCluster } from '../../state/cluster-decider.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
 import { planRestore } from '../../state/incident-plans.ts'

@@ -1,4 +1,4 @@
-import { systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { EVENT_GENERATION } from '../../state/event-generation.ts'
 import type { ClusterStore } from '../../state/store.ts'
 import { PRESENCE_TTL_MS } from '../shared/presence-limits.ts'

@@ -1,7 +1,7 @@
 // Ends a program without isolation if this process dies. The keeper is a shell that outlives this process.
 
-import { SECRETS_DIR_VARIABLE } from '../../isolation/isolation-request.ts'
-import { startKeeper } from '../../processes/process-watch.ts'
+import { SECRETS_DIR_VARIABLE } from '@leastwise/worker/isolation/isolation-request.ts'
+import { startKeeper } from '@leastwise/worker/processes/process-watch.ts'
 
 /** The keeper of one program. It must be started before that program. */
 export interface ProgramKeeper {

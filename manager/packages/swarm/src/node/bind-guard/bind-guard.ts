@@ -4,8 +4,8 @@
 import { lookup } from 'node:dns/promises'
 import type { AddressInfo, Server } from 'node:net'
 import { optional, type Rules, readOptions, STRING, WHOLE_NUMBER } from '@leastwise/base'
-import { IdentityError } from '../../../errors.ts'
-import { classifyAddress, isClosedAddress } from '../../../extras/bind-guard/classify.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
+import { classifyAddress, isClosedAddress } from '../../bind-guard/classify.ts'
 
 /**
  * **Danger**: lets a manager listen on a public address. Its TLS is then the only barrier between the internet and the

@@ -1,6 +1,6 @@
 import { createSerialQueue, equalBytes } from '@leastwise/base'
-import { createTrigger, type Trigger } from '@leastwise/identity/internal'
-import { systemVerifier } from '@leastwise/identity/node/internal'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { createTrigger, type Trigger } from '@leastwise/membership/renewal/trigger.ts'
 import type { NodeCredentials } from '../../client/events.ts'
 import { toHostsCredentials } from '../../client/hosts-event.ts'
 import { buildTlsReport, isSameTlsReport } from '../../client/tls-report.ts'

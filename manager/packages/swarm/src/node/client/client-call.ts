@@ -1,7 +1,7 @@
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders, type IncomingHttpStatusHeader } from 'node:http2'
 import type { DescMethod } from '@bufbuild/protobuf'
 import { Code, ConnectError } from '@connectrpc/connect'
-import type { ClientSession } from '@leastwise/base/node/connect'
+import type { ClientSession } from '@leastwise/external/connect/client-session.ts'
 
 /** The response headers and trailers of a call that have arrived so far. */
 export interface ResponseHeadersAndTrailers {

@@ -1,5 +1,6 @@
 import { awaitUnlessAborted, equalBytes } from '@leastwise/base'
-import { hasKeyLink, parseCertificateChain } from '@leastwise/identity/internal'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { hasKeyLink } from '@leastwise/membership/recovery/key-links.ts'
 import type { NodeCredentials } from '../../client/events.ts'
 import { errorCodeOf } from '../../wire/status.ts'
 import { type ManagerLink, runUnaryCall } from './manager-link.ts'

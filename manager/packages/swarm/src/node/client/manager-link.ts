@@ -4,29 +4,19 @@ import { addAbortSignal } from 'node:stream'
 import { type ConnectionOptions, connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
 import { type Client, Code, ConnectError, createClient, type Transport } from '@connectrpc/connect'
 import { copySettings, joinSignals } from '@leastwise/base'
-import { ClientSession } from '@leastwise/base/node/connect'
-import {
-  allowRoles,
-  type ClusterId,
-  type HeldEvictions,
-  holdEvictions,
-  type LeafAuthorizer,
-  parseTrustBundle,
-} from '@leastwise/identity/internal'
-import {
-  anonymousContextOptions,
-  type ConnectStream,
-  createPeerGate,
-  type ManagerTrust,
-  openStreamTunnel,
-  type PeerGate,
-  patientConnect,
-  secureContextOptions,
-  secureWithin,
-  systemClock,
-  systemDigest,
-  systemVerifier,
-} from '@leastwise/identity/node/internal'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { ClientSession } from '@leastwise/external/connect/client-session.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { allowRoles, type LeafAuthorizer } from '@leastwise/identity/verifying/authorizer.ts'
+import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
+import { type HeldEvictions, holdEvictions } from '@leastwise/membership/eviction/held-evictions.ts'
+import { type ConnectStream, openStreamTunnel } from '@leastwise/mtls/streams/stream-tunnel.ts'
+import type { ManagerTrust } from '@leastwise/mtls/tls/manager-check.ts'
+import { createPeerGate, type PeerGate } from '@leastwise/mtls/tls/peer-gate.ts'
+import { secureWithin } from '@leastwise/mtls/tls/secure-within.ts'
+import { anonymousContextOptions, patientConnect, secureContextOptions } from '@leastwise/mtls/tls/tls-options.ts'
 import { checkManagerUrl, isManagerUrl, parseManagerAddress } from '../../client/address.ts'
 import type { NodeCredentials } from '../../client/events.ts'
 import { SwarmError, TunnelError } from '../../errors.ts'

@@ -1,5 +1,5 @@
 import { awaitUnlessAborted, joinSignals } from '@leastwise/base'
-import type { NextKey } from '@leastwise/identity/node/internal'
+import type { NextKey } from '@leastwise/mtls/key-file/next-key.ts'
 import type { AgentEvent, NodeCredentials } from '../../client/events.ts'
 import type { RetryPauses } from '../../client/retry-pauses.ts'
 import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'

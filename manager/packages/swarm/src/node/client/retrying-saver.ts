@@ -1,5 +1,5 @@
 import { createBackoff } from '@leastwise/base'
-import { createTrigger } from '@leastwise/identity/internal'
+import { createTrigger } from '@leastwise/membership/renewal/trigger.ts'
 import { randomFraction } from '../../client/backoff.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 

@@ -1,5 +1,5 @@
-import type { ClockSkew } from '@leastwise/identity/internal'
-import type { PendingKey } from '@leastwise/identity/node/internal'
+import type { ClockSkew } from '@leastwise/membership/renewal/skew.ts'
+import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 import type { AgentOptions } from '../../client/events.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 import type { LinkOptions } from './manager-link.ts'

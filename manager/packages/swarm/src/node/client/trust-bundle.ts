@@ -1,6 +1,12 @@
-import { parseTrustBundle, type TrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/internal'
-import { systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
-import { type ParsedJoinToken, parseJoinToken, verifyTrustBundle } from '@leastwise/tokens/internal'
+import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import {
+  parseTrustBundle,
+  type TrustBundle,
+  verifyTrustBundleRoots,
+} from '@leastwise/identity/verifying/trust-bundle.ts'
+import { type ParsedJoinToken, parseJoinToken } from '@leastwise/tokens/join-token.ts'
+import { verifyTrustBundle } from '@leastwise/tokens/trust-digest.ts'
 import type { Clock } from '../../ports.ts'
 import { TRUST_DIGEST_HEADER } from '../../wire/trust-digest-header.ts'
 import { type LinkOptions, openManagerLink, runUnaryCall } from './manager-link.ts'

@@ -18,7 +18,7 @@ import {
   transformSplitEnvelope,
 } from '@connectrpc/connect/protocol'
 import { createTransport, validateTrailer } from '@connectrpc/connect/protocol-grpc'
-import type { ClientSession } from '@leastwise/base/node/connect'
+import type { ClientSession } from '@leastwise/external/connect/client-session.ts'
 import { beginClientCall, type ResponseHeadersAndTrailers } from '../client/client-call.ts'
 import { toFetchHeaders } from './fast-path-context.ts'
 

@@ -2,11 +2,11 @@
 
 import type { TLSSocket } from 'node:tls'
 import { readNow, readPureOptions } from '@leastwise/base'
-import { observePresented } from '../../../extras/phased-rotation/observe.ts'
-import type { RootObservation } from '../../../rotation/rotation-messages.ts'
-import { systemVerifier } from '../../keys/signer.ts'
-import { provenChainOf } from '../../tls/kept-verification.ts'
-import { CONNECTION_TRUST_RULES, certificateOf, type PeerTrust, presentedChain } from '../../tls/peer-of.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import type { RootObservation } from '@leastwise/membership/rotation/rotation-messages.ts'
+import { provenChainOf } from '@leastwise/mtls/tls/kept-verification.ts'
+import { CONNECTION_TRUST_RULES, certificateOf, type PeerTrust, presentedChain } from '@leastwise/mtls/tls/peer-of.ts'
+import { observePresented } from '../../phased-rotation/observe.ts'
 
 /**
  * Returns under which root the peer of a connection has its certificate, for tracking a root rotation. It calls

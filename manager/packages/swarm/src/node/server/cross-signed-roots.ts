@@ -1,15 +1,14 @@
 import { joinSignals } from '@leastwise/base'
-import {
-  type ClusterId,
-  parseCertificateChain,
-  parseTrustBundle,
-  selfIssuedBridges,
-} from '@leastwise/identity/internal'
-import { learnBridges, systemVerifier } from '@leastwise/identity/node/internal'
+import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { isManagerUrl, parseManagerAddress, STREAM_ADDRESS } from '../../client/address.ts'
 import type { NodeCredentials } from '../../client/events.ts'
+import { selfIssuedBridges } from '../../phased-rotation/self-issued-bridges.ts'
 import type { Clock } from '../../ports.ts'
 import { errorCodeOf } from '../../wire/status.ts'
+import { learnBridges } from '../phased-rotation/learn-bridges.ts'
 
 /** The timeout for fetching a manager's chain, in milliseconds. It equals the timeout of a unary call. */
 const FETCH_TIMEOUT_MS = 5000

@@ -1,7 +1,8 @@
 import type { TLSSocket } from 'node:tls'
 import type { ConnectRouter } from '@connectrpc/connect'
-import type { Authorizer, PeerIdentity } from '@leastwise/identity/internal'
-import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/internal'
+import type { Authorizer } from '@leastwise/identity/verifying/authorizer.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { dangerouslyExposeManagerToTheInternet } from '../bind-guard/bind-guard.ts'
 import type { ServerLimits } from '../limits.ts'
 
 /** Options of {@link createSwarmServer}. */

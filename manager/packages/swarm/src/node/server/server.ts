@@ -8,15 +8,11 @@ import type {
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 import { copySettings } from '@leastwise/base'
-import type { PeerIdentity } from '@leastwise/identity/internal'
-import {
-  dangerouslyExposeManagerToTheInternet,
-  findTunnelOfSocket,
-  hideKeyOf,
-  isAcceptedTunnel,
-  isExposedConnection,
-  systemClock,
-} from '@leastwise/identity/node/internal'
+import { systemClock } from '@leastwise/base/node/clock.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import { findTunnelOfSocket, isAcceptedTunnel } from '@leastwise/mtls/streams/accepted-tunnel.ts'
+import { hideKeyOf } from '@leastwise/mtls/tls/private-fields.ts'
+import { dangerouslyExposeManagerToTheInternet, isExposedConnection } from '../bind-guard/bind-guard.ts'
 import { toCallStream } from '../http2/call-stream.ts'
 import { Http2ServerConnection } from '../http2/connection.ts'
 import { enableKeepAlive, pingWhileSilent } from '../keep-alive.ts'

@@ -1,7 +1,8 @@
 import type { Agent, ClientRequestArgs } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { ConnectionOptions } from 'node:tls'
-import { findProxy, httpModuleFor, openProxyTunnel, startTlsInTunnel } from '@leastwise/base/node'
+import { httpModuleFor, openProxyTunnel, startTlsInTunnel } from '@leastwise/mtls/http/proxy-tunnel.ts'
+import { findProxy } from '@leastwise/mtls/http/proxy-variables.ts'
 import { TunnelError } from '../../errors.ts'
 
 /** The forward proxy that the environment names for a URL. */

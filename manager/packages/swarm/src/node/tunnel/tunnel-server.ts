@@ -2,15 +2,10 @@ import { type IncomingMessage, STATUS_CODES } from 'node:http'
 import type { Server } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Server as TlsServer } from 'node:tls'
-import {
-  closeTunnels,
-  copyTunnelAddresses,
-  dangerouslyExposeManagerToTheInternet,
-  isExposedConnection,
-  toAcceptedTunnel,
-} from '@leastwise/identity/node/internal'
+import { closeTunnels, copyTunnelAddresses, toAcceptedTunnel } from '@leastwise/mtls/streams/accepted-tunnel.ts'
 import { checkManagerUrl } from '../../client/address.ts'
 import { CODE_TRAILER } from '../../wire/status.ts'
+import { dangerouslyExposeManagerToTheInternet, isExposedConnection } from '../bind-guard/bind-guard.ts'
 import { claimPath, type PathClaim } from './claim-path.ts'
 import { subprotocolOf, Tunnel, WEBSOCKET_OPTIONS } from './tunnel.ts'
 

@@ -4,7 +4,7 @@ import {
   type EvictionEvent,
   evictionBook,
   evictionBookEvents,
-} from '@leastwise/identity/internal'
+} from '@leastwise/membership/eviction/eviction-book.ts'
 import { evictionSequenceAfterRestore } from '../../last-restore.ts'
 import type { StatePart } from '../../state-part.ts'
 import type { IssuersByManagerId } from '../issuer-list.ts'

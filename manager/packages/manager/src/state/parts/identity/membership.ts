@@ -1,11 +1,6 @@
-import {
-  listNodes,
-  type Membership,
-  type MembershipEvent,
-  membership,
-  membershipEvents,
-  nodeOf,
-} from '@leastwise/identity/internal'
+import { membership, membershipEvents } from '@leastwise/membership/membership/membership.ts'
+import type { MembershipEvent } from '@leastwise/membership/membership/membership-events.ts'
+import { listNodes, type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { describeTasksOf, reachesTasksOfZone } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { say, verbatim, withWhy } from '../../wording/wording.ts'

@@ -1,12 +1,12 @@
+import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
 import {
   listOperators,
-  type NodeId,
   type OperatorCommand,
   type OperatorEvent,
   type Operators,
   operatorEvents,
   operators,
-} from '@leastwise/identity/internal'
+} from '@leastwise/membership/operator/operators.ts'
 import { describeReachOfOperator } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { withWhy } from '../../wording/wording.ts'

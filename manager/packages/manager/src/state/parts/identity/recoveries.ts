@@ -5,7 +5,7 @@ import {
   type RecoveryEvent,
   recoveries,
   recoveryEvents,
-} from '@leastwise/identity/internal'
+} from '@leastwise/membership/recovery/recoveries.ts'
 import type { StatePart } from '../../state-part.ts'
 
 /** The requests of nodes that want to rejoin with an expired certificate. */

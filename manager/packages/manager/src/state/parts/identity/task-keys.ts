@@ -1,5 +1,5 @@
-import { type Membership, nodeOf } from '@leastwise/identity/internal'
-import { Secret } from '@leastwise/secrets/internal'
+import { type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
+import { Secret } from '@leastwise/secrets/secret.ts'
 import type { StatePart } from '../../state-part.ts'
 import { listIdentityUses, type TaskList } from '../task-records.ts'
 import { type IdentityGrants, listGrantUsesOfNode } from './identity-grants.ts'

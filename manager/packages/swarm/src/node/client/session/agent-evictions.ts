@@ -1,5 +1,7 @@
 import { raceJobs, whenAborted } from '@leastwise/base'
-import { createTrigger, type HeldEvictions, parseTrustBundle } from '@leastwise/identity/internal'
+import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
+import type { HeldEvictions } from '@leastwise/membership/eviction/held-evictions.ts'
+import { createTrigger } from '@leastwise/membership/renewal/trigger.ts'
 import { nextSessionBackoff, randomFraction } from '../../../client/backoff.ts'
 import { SwarmError } from '../../../errors.ts'
 import { isUnimplementedError } from '../../../wire/call-errors.ts'

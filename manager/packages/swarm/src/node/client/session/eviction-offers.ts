@@ -1,4 +1,7 @@
-import { type EvictionView, isNodeEvicted, readListedRemovals, showsRestore } from '@leastwise/identity/internal'
+import { isNodeEvicted } from '@leastwise/membership/eviction/eviction-set.ts'
+import type { EvictionView } from '@leastwise/membership/eviction/eviction-view.ts'
+import { readListedRemovals } from '../../../restored-managers/offered-list.ts'
+import { showsRestore } from '../../../restored-managers/skipped-numbers.ts'
 import { MAX_OFFERED_LIST_BYTES } from '../../../wire/limits.ts'
 import type { RunAgentOptions } from '../run-agent-options.ts'
 

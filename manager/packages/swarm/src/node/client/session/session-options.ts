@@ -1,4 +1,5 @@
-import type { ClockSkew, HeldEvictions } from '@leastwise/identity/internal'
+import type { HeldEvictions } from '@leastwise/membership/eviction/held-evictions.ts'
+import type { ClockSkew } from '@leastwise/membership/renewal/skew.ts'
 import type { AgentEvent, Worker } from '../../../client/events.ts'
 import type { NodeDescription } from '../../../node-description.ts'
 import type { Clock, RandomSource } from '../../../ports.ts'

@@ -1,1 +1,0 @@
-export { ClientSession } from './client-session.ts'
