@@ -4,14 +4,8 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { HAS_MANAGER } from '../packages.mjs'
 
-function run(script, ...args) {
-  const { status } = spawnSync(process.execPath, [join(import.meta.dirname, script), ...args], { stdio: 'inherit' })
-  if (status !== 0) process.exit(status ?? 1)
-}
-
-if (HAS_MANAGER) {
-  run('../setup.mjs', 'manager/examples')
-  run('whole.mjs')
-} else {
-  run('../setup.mjs', '--sdk', 'examples')
-}
+const flags = HAS_MANAGER ? ['manager/examples'] : ['--sdk', 'examples']
+const { status } = spawnSync(process.execPath, [join(import.meta.dirname, '../setup.mjs'), ...flags], {
+  stdio: 'inherit',
+})
+process.exitCode = status ?? 1

@@ -17,7 +17,7 @@ process.once('exit', closeTerminals)
 // Node prints an uncaught error after the listeners of `exit`.
 process.once('uncaughtExceptionMonitor', () => process.off('exit', closeTerminals))
 
-const built = new URL('../../../packages/raftlog/dist/node/extras/repair/log-command.js', import.meta.url)
+const built = new URL('../../../dist/commands/log.js', import.meta.url)
 // No secret is longer, and neither is what is kept in memory.
 const MAX_INPUT_BYTES = 64 * 1024
 

@@ -16,7 +16,7 @@ process.once('exit', closeTerminals)
 // Node prints an uncaught error after the listeners of `exit`.
 process.once('uncaughtExceptionMonitor', () => process.off('exit', closeTerminals))
 
-const built = new URL('../../../packages/tokens/dist/node/extras/leak-scanner/leak-command.js', import.meta.url)
+const built = new URL('../../../dist/commands/scan-leaks.js', import.meta.url)
 if (existsSync(fileURLToPath(built))) {
   const { runLeakCommand } = await import(built.href)
   // The reader may close the pipe early. The search then ends, and its exit code still says what was found.

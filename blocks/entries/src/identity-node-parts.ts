@@ -72,5 +72,5 @@ export type { AlpnProtocol, ManagerServerName, TlsIdentity } from '@leastwise/mt
 export type { UndiciModule } from '@leastwise/mtls/tls/undici-agents.ts'
 export type { WebCryptoKey } from '@leastwise/server/ca/ca-root.ts'
 export type { X509Input } from '@leastwise/server/protocol/given-files.ts'
-export type { ListenAddress } from '@leastwise/swarm/node/bind-guard/bind-guard.ts'
+export type { ListenAddress } from '@leastwise/mtls/listen-address.ts'
 export * from './identity-node.ts'

@@ -1,7 +1,8 @@
-// The public `moveBlocks`. `runMove` of `base` does the work, and gets `IdentityError` as the class of its errors. Both
-// are imported on demand, so that `leastwise/stores` stays small.
+// The public `moveBlocks`. `runMove` of `storage` does the work, and gets `IdentityError` as the class of its errors. It
+// is imported on demand, so that only a program that moves its blocks loads it.
 
 import { copyWithKeys } from '@leastwise/base'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import type { MoveBlocksOptions } from '@leastwise/storage/move/move-options.ts'
 
 /**
@@ -29,8 +30,7 @@ export async function moveBlocks(options: MoveBlocksOptions): Promise<void> {
   // The unlock key is copied before the first `await`, and the copy is wiped at the end.
   const [ownOptions, wipe] = copyWithKeys(options)
   try {
-    const { runMove } = await import('@leastwise/base/node/move')
-    const { IdentityError } = await import('../../../packages/identity/src/internal.ts')
+    const { runMove } = await import('@leastwise/storage/move/run-move.ts')
     await runMove(ownOptions, IdentityError)
   } finally {
     wipe()

@@ -3,7 +3,6 @@
 //
 // A share is a range of the requests of one call, and a chunk is the shares in one message.
 
-import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { requireHere } from '../require-here.ts'
 import { type BatchResult, type Share, settle } from './batch.ts'
@@ -30,9 +29,8 @@ export interface IssueThreadOptions {
 /** The number of chunks that a worker thread holds at once: one in progress, and one waiting. */
 export const CHUNKS_IN_HAND = 2
 
-// A worker thread always runs the built package, even if this file was loaded from the sources.
-const entry = (): URL =>
-  new URL('./extras/issue-pool/issue-worker.js', pathToFileURL(requireHere().resolve('@leastwise/identity/node')))
+/** The field `imports` of the nearest manifest names the program of the thread. */
+const entry = (): string => requireHere().resolve('#issue-worker')
 
 const refuseAll = ({ from, to }: Share, error: Error): readonly BatchResult[] =>
   new Array<BatchResult>(to - from).fill({ error })

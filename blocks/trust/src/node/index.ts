@@ -1,5 +1,3 @@
-// These calls use types of the pure entry point. This line loads it, so that a wrapper's declarations can name them.
-export type {} from '../index.ts'
 export type { Change } from '../publish/changes.ts'
 export type { ZoneFacts } from '../sealed/sealed-targets.ts'
 export type { DraftFacts, DraftRole, RoleFacts } from './edition.ts'

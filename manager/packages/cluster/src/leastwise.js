@@ -4,7 +4,7 @@
 // An import of `node:fs` would also load its promises and streams.
 const { existsSync } = process.getBuiltinModule('node:fs')
 
-const built = new URL('../dist/start.js', import.meta.url)
+const built = new URL('../../../../dist/cluster/start.js', import.meta.url)
 if (existsSync(built)) {
   const { start } = await import(built.href)
   await start()

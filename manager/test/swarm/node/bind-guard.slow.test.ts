@@ -1,9 +1,9 @@
 import { BlockList, createServer, isIP, isIPv6 } from 'node:net'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/mtls/listen-address.ts'
 import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type AddressClass, classifyAddress, isClosedAddress } from '../../../packages/swarm/src/bind-guard/classify.ts'
 import {
-  dangerouslyExposeManagerToTheInternet,
   guardAddress,
   guardedListen,
   isExposedConnection,

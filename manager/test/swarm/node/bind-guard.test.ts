@@ -2,15 +2,13 @@ import { once } from 'node:events'
 import { createSecureServer } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import { connect } from 'node:tls'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/mtls/listen-address.ts'
 import { clientContextOptions, serverContextOptions } from 'leastwise/identity/node/parts'
 import { createSwarmServer } from 'leastwise/swarm/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { identityOf } from '../../../../test/blocks/mtls/support/tls-support.ts'
 import { testCluster } from '../../../../test/support/test-authority.ts'
-import {
-  dangerouslyExposeManagerToTheInternet,
-  guardedListen,
-} from '../../../packages/swarm/src/node/bind-guard/bind-guard.ts'
+import { guardedListen } from '../../../packages/swarm/src/node/bind-guard/bind-guard.ts'
 
 /** Returns whether a connection completes its handshake if the server sees `localAddress` as its local address. */
 async function isServed(localAddress: string, expose: boolean): Promise<boolean> {

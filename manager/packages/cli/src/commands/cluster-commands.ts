@@ -49,7 +49,7 @@ const KEYS_UNCHANGED_ERROR_CODES: ReadonlySet<string> = new Set([
 
 /** The module loads lazily, since most commands do not need it. */
 const createUnlockKeyText = async (): Promise<string> =>
-  (await import('@leastwise/tokens/node/internal')).generateUnlockKey()
+  (await import('@leastwise/base/node/unlock-key.ts')).generateUnlockKey()
 
 const OLD_KEY_NOTICE =
   'Older backups open only with the old key. Keep that key as long as you keep them, and make a new backup.'

@@ -51,7 +51,7 @@ async function* runSecretRotation(
   const [{ rotateSecret, createSecretRotationCalls }, { createRemoteCaller }, { createId }] = await Promise.all([
     import('@leastwise/operator/rotate-secret'),
     import('@leastwise/operator/remote-caller'),
-    import('@leastwise/tokens/internal'),
+    import('@leastwise/tokens/id.ts'),
   ])
   let value: Uint8Array = new Uint8Array()
   const prepare: RotateSecretOptions['prepare'] = async () => {

@@ -11,7 +11,7 @@ import {
   resolveManagerOptions,
   startManager,
 } from '@leastwise/manager'
-import { dangerouslyExposeManagerToTheInternet } from '@leastwise/swarm/node/bind-guard/bind-guard.ts'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/mtls/listen-address.ts'
 import { readRollbackAnchorFlags } from '../flags/anchor-flags.ts'
 import { describeUsageProblem, type ParsedArguments, readListOption, readStringOption } from '../flags/command.ts'
 import { readEtcdFlags } from '../flags/etcd-flags.ts'

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net'
-import type { ListenAddress } from '@leastwise/swarm/node/bind-guard/bind-guard.ts'
+import type { ListenAddress } from '@leastwise/mtls/listen-address.ts'
 import { ClusterError } from '../errors.ts'
 import { checkArgument } from './options.ts'
 

@@ -19,8 +19,7 @@ function markRuleCalls(code) {
     },
   })
   visitor.visit(parseAst(code, { lang: 'ts' }))
-  if (!marked.hasChanged()) return null
-  return { code: marked.toString(), map: marked.generateMap({ hires: 'boundary' }).toString() }
+  return marked.toString()
 }
 
 /** The plugin that marks each call of an imported maker of rules as pure. */

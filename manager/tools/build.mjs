@@ -1,28 +1,37 @@
-// The builds of the top package. A start should load few files and no unused code. So the command, the agent and the
-// manager each contain what they need of the lower packages and of the libraries.
+// The manager's own builds. A start should load few files and no unused code. So the command, the agent and the manager
+// each contain what they need of the SDK and of the libraries. Their files lie in `dist/cluster`.
 import { isBuiltin } from 'node:module'
-import { join } from 'node:path'
-import { decodedDescriptors } from './bundle-descriptors.mjs'
-import { allPackagesBut, build, inlineInternal, TRANSFORM } from './bundle-files.mjs'
-import { IN_DIST, librariesIn, licencesIn, withOneLoader, withPlainBuiltins } from './bundle-text.mjs'
+import { librariesIn, licencesIn } from '../../tools/build/licences.mjs'
+import { allPackagesBut, bundleScripts, TRANSFORM } from '../../tools/build/settings.mjs'
+import { IN_DIST, withOneLoader, withPathsInDist, withPlainBuiltins } from './built-text.mjs'
+import { decodedDescriptors } from './descriptors.mjs'
 
 const AGENT = 'agent/index'
 /** The entry points that the manager's build has. */
 const OF_MANAGER = ['index', 'etcd/index', 'postgres/index', 'root/index', 'sources/index']
 
 /**
- * What `leastwise` loads from the build that shares the lower packages with their entry points. This code has state for
- * the whole process, such as its directories of secrets, or it takes objects of those packages.
+ * What the manager's build imports from the build of the SDK. This code has state for the whole process, such as its
+ * directories of secrets, or it takes objects of the SDK. `disk-option` has a symbol that both builds export.
  */
-const WITH_SHARED_PACKAGES = {
-  journal: 'cluster/src/journal.ts',
-  'open-node': 'runner/src/open-node.ts',
-  'run-with-files': 'runner/src/programs/run-with-files.ts',
+const BESIDE_SDK = {
+  'disk-option': 'blocks/worker/src/system/disk-option.ts',
+  journal: 'manager/packages/cluster/src/journal.ts',
+  'open-node': 'manager/packages/runner/src/open-node.ts',
+  'run-with-files': 'manager/packages/runner/src/programs/run-with-files.ts',
+}
+
+/** Takes the entry points of `leastwise`, and returns what the build of the SDK must have. */
+export function entriesBesideSdk(entries) {
+  const own = [AGENT, ...OF_MANAGER].map((stem) => `cluster/${stem}`)
+  return Object.fromEntries([
+    ...Object.entries(entries).filter(([stem]) => !own.includes(stem)),
+    ...Object.entries(BESIDE_SDK).map(([name, source]) => [`cluster/${name}`, source]),
+  ])
 }
 
 /** Each start needs these. Libraries that are loaded on demand stay imports, so that a user's `overrides` reach them. */
 const BROUGHT_ALONG = [
-  '@leastwise/(base|identity|raftlog|raftlog-etcd|secrets|swarm|tokens)',
   '@connectrpc|@bufbuild|lru-cache|tweetnacl',
   'crypto', // `tweetnacl` requires it, and `requiredBuiltins` must see that
 ]
@@ -60,30 +69,42 @@ const CONSTANTS = {
   'typeof require': '"function"',
 }
 
-const toSharedBuild = {
-  name: 'to-shared-build',
-  resolveDynamicImport: (id) => {
-    const name = id.split('/').at(-1).replace(/\.ts$/, '')
-    return Object.hasOwn(WITH_SHARED_PACKAGES, name) ? { id: `${IN_DIST}${name}.js`, external: true } : null
+/** Signed work and the console are loaded on demand, through their entry points. */
+const ON_DEMAND = /^@leastwise\/(console|trust(?:\/node(?:\/images)?)?)$/
+
+const toEntryPoints = {
+  name: 'to-entry-points',
+  resolveId: {
+    filter: { id: ON_DEMAND },
+    handler: (id) => ({ id: `${IN_DIST}../${ON_DEMAND.exec(id)[1]}/index.js`, external: true }),
+  },
+}
+
+const toBuildOfSdk = {
+  name: 'to-build-of-sdk',
+  resolveId: {
+    filter: { id: new RegExp(`/(${Object.keys(BESIDE_SDK).join('|')})(\\.ts)?$`) },
+    handler(id, _importer, { kind }) {
+      const name = id.split('/').at(-1).replace(/\.ts$/, '')
+      return kind === 'dynamic-import' || name === 'disk-option' ? { id: `${IN_DIST}${name}.js`, external: true } : null
+    },
   },
 }
 
 /** Builds entry points with their dependencies. All other files lie in `folder`. `libraries` gets those contained. */
-async function buildWithDependencies(dir, entries, { folder, groups, plugins = [], libraries, ...input }) {
-  const files = await build(
-    dir,
-    entries,
+async function buildWithDependencies(entries, { folder, groups, plugins = [], libraries, ...input }) {
+  const files = await bundleScripts(
     {
+      input: Object.fromEntries(entries.map((stem) => [stem, `manager/packages/cluster/src/${stem}.ts`])),
       platform: 'node', // it leaves the imports of built-in modules outside
-      plugins: [...plugins, inlineInternal(dir), requiredBuiltins, decodedDescriptors],
+      plugins: [...plugins, requiredBuiltins, decodedDescriptors],
       // The groups decide the files, so a group may have a module that is also imported on demand.
       checks: { bundlerTimings: false, ineffectiveDynamicImport: false, ineffectiveChunkOptimization: false },
       transform: {
         ...TRANSFORM,
         define: CONSTANTS,
       },
-      // Links are not followed, so that paths are the same wherever the packages lie.
-      resolve: { conditionNames: ['@leastwise/source', 'import', 'node', 'default'], symlinks: false },
+      resolve: { conditionNames: ['import', 'node', 'default'] },
       ...input,
     },
     {
@@ -94,13 +115,14 @@ async function buildWithDependencies(dir, entries, { folder, groups, plugins = [
         return licencesIn(chunk)
       },
       topLevelVar: true, // V8 checks each use of a `const` from a function for its initialization
-      sourcemap: false, // not all of its sources are in the package
     },
   )
   for (const [file, code] of files)
     if (code.includes('import.meta.url')) throw new Error(`${file} has import.meta, which CommonJS cannot have`)
   // Rolldown leaves this import behind when it drops its unused `require`.
-  return [...files].map(([file, code]) => [file, withPlainBuiltins(code.replace(/^import "node:module";\n/m, ''))])
+  return [...files]
+    .map(([file, code]) => [file, withPlainBuiltins(code.replace(/^import "node:module";\n/m, ''))])
+    .map(withPathsInDist)
 }
 
 /** A file with this source and all that it needs, except what an earlier group has. */
@@ -114,9 +136,10 @@ const SERVERS = {
 }
 
 /** The command `leastwise`. It is built from the package `cli`, and lies beside the entry points. */
-const buildProgram = async (dir) =>
-  await buildWithDependencies(dir, [], {
-    input: { start: join(dir, '..', 'cli', 'src', 'index.ts') },
+const buildProgram = async () =>
+  await buildWithDependencies([], {
+    input: { start: 'manager/packages/cli/src/index.ts' },
+    plugins: [toEntryPoints],
     folder: 'program',
     preserveEntrySignatures: 'allow-extension',
     external: allPackagesBut(...BROUGHT_ALONG),
@@ -131,19 +154,19 @@ const buildProgram = async (dir) =>
 
 const MANAGER_CORE = groupOf('core', 'manager/src/api/open-manager')
 
-async function buildManager(dir) {
-  const files = await buildWithDependencies(dir, OF_MANAGER, {
+async function buildManager() {
+  const files = await buildWithDependencies(OF_MANAGER, {
     folder: 'manager',
-    external: [allPackagesBut(...BROUGHT_ALONG), '@leastwise/base/disk-option'],
-    plugins: [toSharedBuild],
+    external: allPackagesBut(...BROUGHT_ALONG),
+    plugins: [toEntryPoints, toBuildOfSdk],
     groups: [groupOf('first', 'cluster/src/index'), MANAGER_CORE],
   })
   return withOneLoader(files, 'manager')
 }
 
 /** A role that imports only its own files and `pg`. They all lie in the folder of its name. */
-export async function buildAlone(dir, name, libraries) {
-  const files = await buildWithDependencies(dir, [`${name}/index`], {
+export async function buildAlone(name, libraries) {
+  const files = await buildWithDependencies([`${name}/index`], {
     folder: name,
     external: ['pg'],
     plugins: [leftOut],
@@ -156,16 +179,8 @@ export async function buildAlone(dir, name, libraries) {
   return withOneLoader(files, name)
 }
 
-/** The other entry points import the lower packages, and are split by use. */
-async function buildShared(dir, entries) {
-  const own = entries.map((stem) => [stem, join(dir, 'src', `${stem}.ts`)])
-  const loaded = Object.entries(WITH_SHARED_PACKAGES).map(([name, source]) => [name, join(dir, '..', source)])
-  return await build(dir, [], { input: Object.fromEntries([...own, ...loaded]) })
-}
-
-/** The files of the top package, by their path below dist. */
-export async function bundleTop(dir, entries) {
-  const others = entries.filter((stem) => stem !== AGENT && !OF_MANAGER.includes(stem))
-  const builds = [buildShared(dir, others), buildProgram(dir), buildAlone(dir, 'agent'), buildManager(dir)]
-  return new Map((await Promise.all(builds)).flatMap((files) => [...files]))
+/** The files of the command, the agent and the manager, by their path below `dist`. */
+export async function buildRoles() {
+  const builds = await Promise.all([buildProgram(), buildAlone('agent'), buildManager()])
+  return builds.flat().map(([file, code]) => [`cluster/${file}`, code])
 }

@@ -1,38 +1,6 @@
 // Changes to the text of bundled files, for which Rolldown has no option.
-import { existsSync, readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
-import { join, posix } from 'node:path'
-import { withSlashes } from '../portable.mjs'
-
-const FOREIGN = /\/node_modules\/(?!@leastwise\/)/
-
-/** The notices above foreign sources, each once: their licences want them kept. */
-function noticesIn({ moduleIds }) {
-  const foreign = moduleIds.map(withSlashes).filter((id) => FOREIGN.test(id))
-  return [...new Set(foreign.map((id) => /^(\/\/.*\n)*/.exec(readFileSync(id, 'utf8'))[0]))].join('\n')
-}
-
-/** The folders of the foreign packages in a chunk. */
-export const librariesIn = ({ moduleIds }) => [
-  ...new Set(
-    moduleIds
-      .map(withSlashes)
-      .flatMap((id) => /^.*\/node_modules\/(?!@leastwise\/)(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? []),
-  ),
-]
-
-/** The licence of each foreign package in a chunk. A package without such a file has a notice above its sources. */
-export function licencesIn(chunk) {
-  const texts = librariesIn(chunk).flatMap((root) =>
-    ['LICENSE', 'LICENSE.md'].flatMap((file) =>
-      existsSync(join(root, file))
-        ? `/*! ${root.split('/node_modules/').at(-1)}\n${readFileSync(join(root, file), 'utf8')}*/`
-        : [],
-    ),
-  )
-  // The option `charset` does not apply to comments.
-  return [noticesIn(chunk), ...texts].join('\n').replaceAll(/[“”]/g, '"')
-}
+import { posix } from 'node:path'
 
 /**
  * An import of a built-in module reads all its exports, and some of them load further modules. For example, `node:http`
@@ -48,13 +16,19 @@ export const withPlainBuiltins = (code) =>
       : line,
   )
 
-/** The prefix of an import that names a file of another build, by its path below dist. */
+/** The prefix of an import that names a file of another build, by its path from `dist/cluster`. */
 export const IN_DIST = 'dist:'
 
 function pathFrom(file, target) {
-  const path = posix.relative(posix.dirname(file), target)
+  const path = posix.relative(posix.dirname(`/dist/cluster/${file}`), `/dist/cluster/${target}`)
   return path.startsWith('.') ? path : `./${path}`
 }
+
+/** Gives each import of another build's file its path. */
+export const withPathsInDist = ([file, code]) => [
+  file,
+  code.replaceAll(new RegExp(`(?<=")${IN_DIST}([^"]+)`, 'g'), (_all, target) => pathFrom(file, target)),
+]
 
 /**
  * Moves each dynamic import into one small file. tsx rewrites each file that has one, and adds a source map of many
@@ -65,7 +39,7 @@ export function withOneLoader(files, folder) {
   const lines = new Set()
   const moved = [...files].map(([file, code]) => {
     const text = code.replaceAll(/\bimport\("(?!pg")([^"]+)"\)/g, (_all, from) => {
-      const own = from.startsWith('.') ? posix.join(posix.dirname(file), from) : from.split(IN_DIST)[1]
+      const own = from.startsWith('.') ? posix.join(posix.dirname(file), from) : undefined
       const target = own === undefined ? from : pathFrom(loader, own)
       const name = `load_${target.replace(/^\.\/(.+)\.js$/, '$1').replaceAll(/\W/g, '_')}`
       // Without the comment, webpack writes a file for each part.
