@@ -1,7 +1,7 @@
 // Measures the processor time of whole processes that start, do one small job, and end. It needs Linux. Run
 // `npm run prepare` first.
 //
-//   node tools/release/measure-starts.mjs [DOTENVX]    DOTENVX is the path of that command, to compare `leastwise run` with it
+//   node manager/tools/measure-starts.mjs [DOTENVX]    DOTENVX is the path of that command, to compare `leastwise run` with it
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -2,10 +2,8 @@
 // workspaces of the same names hold only a part of their sources.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseAst } from 'rolldown/parseAst'
-import { buildAlone } from '../build/bundle-top.mjs'
-import { inPackages, TOP } from '../packages.mjs'
-import { bundleTypes } from './bundle-types.mjs'
+import { buildTypes } from '../../tools/build/types.mjs'
+import { buildAlone } from './build.mjs'
 
 const read = (...path) => readFileSync(join(...path), 'utf8')
 
@@ -78,14 +76,16 @@ ${libraries.map(({ section }) => section).join('\n\n')}
 `
 }
 
-/** Returns the manifest, and the text of each file by its path. Run `node tools/release/whole.mjs` first. */
+/** A host need not name these in its own settings. */
+const REFERENCES = '/// <reference types="node" />\n/// <reference lib="esnext.disposable" />\n'
+
+/** Returns the manifest, and the text of each file by its path. */
 export async function singlePackage(root, name) {
   const whole = JSON.parse(read(root, 'package.json'))
   const copied = ['version', 'license', 'type', 'engines', ...(ROLES[name].peers ?? [])].map((key) => [key, whole[key]])
   const libraries = new Set()
-  const scripts = await buildAlone(join(root, inPackages(TOP)), name, libraries)
-  const { body } = parseAst(new Map(scripts).get(`${name}/index.js`))
-  const values = body.flatMap(({ specifiers = [] }) => specifiers.flatMap(({ exported }) => exported?.name ?? []))
+  const scripts = await buildAlone(name, libraries)
+  const declarations = await buildTypes({ index: `./manager/packages/cluster/src/${name}/index.ts` })
   const [main, types] = ['./dist/index.js', './dist/index.d.ts']
   const exports = { '.': { types, default: main }, './package.json': './package.json' }
   const description = descriptionOf(name)
@@ -93,7 +93,7 @@ export async function singlePackage(root, name) {
     manifest: { name: `@leastwise/${name}`, description, ...Object.fromEntries(copied), main, types, exports },
     texts: {
       ...Object.fromEntries(scripts.map(([file, code]) => [file.replace(name, 'dist'), code])),
-      [types]: bundleTypes(join(root, 'dist', TOP, name, 'index.d.ts'), join(root, 'dist'), values),
+      [types]: REFERENCES + declarations.get('index.d.ts'),
       'README.md': readmeOf(name),
       'THIRD-PARTY.md': listLibraries(root, libraries),
     },

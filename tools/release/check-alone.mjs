@@ -9,7 +9,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { SINGLE_PACKAGES } from './single-package.mjs'
+import { SINGLE_PACKAGES } from '../../manager/tools/single-package.mjs'
 
 const root = resolve(import.meta.dirname, '../..')
 

@@ -1,0 +1,66 @@
+// The files of the tarball of one small package, such as `@leastwise/identity`. It is the build of `leastwise` with fewer
+// entry points, so it also has the blocks of that package.
+import { buildScripts, PROGRAMS } from '../build/scripts.mjs'
+import { ROOT } from '../build/settings.mjs'
+import { buildTypes } from '../build/types.mjs'
+import { ENTRY_POINTS, inPackages, SDK } from '../packages.mjs'
+import { readText } from '../portable.mjs'
+import { ownPages } from './own-pages.mjs'
+
+const manifestOf = (name) => JSON.parse(readText(ROOT, inPackages(name), 'package.json'))
+const filterEntries = (object, test) => Object.fromEntries(Object.entries(object).filter(test))
+
+const COMMANDS = { raftlog: 'leastwise-log', tokens: 'leastwise-scan-leaks' }
+
+/** The package's own libraries, and those of its blocks that the built files name. */
+function librariesOf(name, files) {
+  const code = [...files.values()].join('\n')
+  const isNamed = ([library]) => new RegExp(`"${library}["/]`).test(code)
+  const ofSdk = (field) => Object.assign({}, ...SDK.map((each) => manifestOf(each)[field]))
+  const isForeign = ([library]) => !library.startsWith('@leastwise/')
+  // `base` only lends its libraries to the packages that use its ports for browsers.
+  const { peerDependencies: ofBase } = manifestOf('base')
+  const named = filterEntries({ ...ofSdk('dependencies'), ...ofBase }, isNamed)
+  const dependencies = filterEntries({ ...manifestOf(name).dependencies, ...named }, isForeign)
+  const isOptional = (entry) => isNamed(entry) && !(entry[0] in ofBase)
+  const peerDependencies = filterEntries(ofSdk('peerDependencies'), isOptional)
+  return {
+    dependencies: filterEntries(dependencies, ([library]) => !(library in peerDependencies)),
+    peerDependencies,
+    peerDependenciesMeta: filterEntries(ofSdk('peerDependenciesMeta'), isOptional),
+  }
+}
+
+/** Returns the manifest, and the text of each file by its path. `whole` is the manifest of `leastwise`. */
+export async function smallPackage(name, whole) {
+  const entries = filterEntries(ENTRY_POINTS, ([stem]) => stem.startsWith(`${name}/`))
+  const files = new Map([...(await buildScripts({ ...entries, ...PROGRAMS[name] })), ...(await buildTypes(entries))])
+  const isBuilt = (path) => files.has(path.replace('./dist/', ''))
+  const exports = Object.entries(whole.exports)
+    .filter(([, target]) => isBuilt(target.default ?? ''))
+    .map(([subpath, target]) => [subpath.replace(`/${name}`, ''), target])
+  const bin = filterEntries(whole.bin, ([command]) => command === COMMANDS[name])
+  const { description, license, type, engines, version } = manifestOf(name)
+  return {
+    manifest: {
+      ...{ name: `@leastwise/${name}`, version, description, license, type, engines },
+      sideEffects: whole.sideEffects.filter(isBuilt),
+      main: `./dist/${name}/index.js`,
+      types: `./dist/${name}/index.d.ts`,
+      typesVersions: {
+        '*': {
+          'dist/*': ['./dist/*'],
+          parts: [`./dist/${name}/parts.d.ts`],
+          '*/parts': [`./dist/${name}/*/parts.d.ts`],
+          '*': [`./dist/${name}/*/index.d.ts`],
+        },
+      },
+      exports: { ...Object.fromEntries(exports), './package.json': './package.json' },
+      imports: filterEntries(whole.imports, ([, path]) => isBuilt(path)),
+      bin,
+      files: ['dist', 'docs', ...Object.values(bin).map((path) => path.slice('./'.length))],
+      ...librariesOf(name, files),
+    },
+    texts: { ...Object.fromEntries([...files].map(([file, text]) => [`dist/${file}`, text])), ...ownPages(ROOT, name) },
+  }
+}
