@@ -3,7 +3,7 @@
 import { buildScripts, PROGRAMS } from '../build/scripts.mjs'
 import { ROOT } from '../build/settings.mjs'
 import { buildTypes } from '../build/types.mjs'
-import { ENTRY_POINTS, inPackages, SDK } from '../packages.mjs'
+import { ENTRY_POINTS, inPackages } from '../packages.mjs'
 import { readText } from '../portable.mjs'
 import { ownPages } from './own-pages.mjs'
 
@@ -12,23 +12,16 @@ const filterEntries = (object, test) => Object.fromEntries(Object.entries(object
 
 const COMMANDS = { raftlog: 'leastwise-log', tokens: 'leastwise-scan-leaks' }
 
-/** The package's own libraries, and those of its blocks that the built files name. */
-function librariesOf(name, files) {
+/** The block whose optional libraries a package can use. */
+const WITH_OPTIONAL_LIBRARIES = { identity: 'external', raftlog: 'log' }
+
+/** The package's own libraries, and those of its blocks that the built files import. */
+function librariesOf(name, files, whole) {
   const code = [...files.values()].join('\n')
-  const isNamed = ([library]) => new RegExp(`"${library}["/]`).test(code)
-  const ofSdk = (field) => Object.assign({}, ...SDK.map((each) => manifestOf(each)[field]))
-  const isForeign = ([library]) => !library.startsWith('@leastwise/')
-  // `base` only lends its libraries to the packages that use its ports for browsers.
-  const { peerDependencies: ofBase } = manifestOf('base')
-  const named = filterEntries({ ...ofSdk('dependencies'), ...ofBase }, isNamed)
-  const dependencies = filterEntries({ ...manifestOf(name).dependencies, ...named }, isForeign)
-  const isOptional = (entry) => isNamed(entry) && !(entry[0] in ofBase)
-  const peerDependencies = filterEntries(ofSdk('peerDependencies'), isOptional)
-  return {
-    dependencies: filterEntries(dependencies, ([library]) => !(library in peerDependencies)),
-    peerDependencies,
-    peerDependenciesMeta: filterEntries(ofSdk('peerDependenciesMeta'), isOptional),
-  }
+  const own = manifestOf(name).dependencies
+  const isNeeded = ([library]) => library in own || code.includes(`"${library}"`) || code.includes(`"${library}/`)
+  const { peerDependencies, peerDependenciesMeta } = manifestOf(WITH_OPTIONAL_LIBRARIES[name] ?? name)
+  return { dependencies: filterEntries(whole.dependencies, isNeeded), peerDependencies, peerDependenciesMeta }
 }
 
 /** Returns the manifest, and the text of each file by its path. `whole` is the manifest of `leastwise`. */
@@ -59,7 +52,7 @@ export async function smallPackage(name, whole) {
       imports: filterEntries(whole.imports, ([, path]) => isBuilt(path)),
       bin,
       files: ['dist', 'docs', ...Object.values(bin).map((path) => path.slice('./'.length))],
-      ...librariesOf(name, files),
+      ...librariesOf(name, files, whole),
     },
     texts: { ...Object.fromEntries([...files].map(([file, text]) => [`dist/${file}`, text])), ...ownPages(ROOT, name) },
   }
