@@ -12,8 +12,8 @@ it('a file that re-exports all four small packages and the stores has their comm
   const cwd = tempDir()
   symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-  const entries = [...SMALL.map((name) => `${name}/node`), 'cluster/stores', 'cluster']
-  writeFileSync(join(cwd, 'all.js'), entries.map((entry) => `export * from '@leastwise/${entry}'\n`).join(''))
+  const entries = [...SMALL.map((name) => `leastwise/${name}/node`), 'leastwise/stores', 'leastwise']
+  writeFileSync(join(cwd, 'all.js'), entries.map((entry) => `export * from '${entry}'\n`).join(''))
   const program = `import { checkStore, createManualClock, generateUnlockKey, memoryStore, openCa, postgresStore } from './all.js'
     import { dangerouslyWriteSecretsToDisk, systemClock, systemDigest, systemRandom } from './all.js'
     await postgresStore({ query: () => [] }).read('ca', 0)

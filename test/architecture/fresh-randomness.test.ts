@@ -27,7 +27,7 @@ describe('random bytes', () => {
     ['identity', identityRandom],
     ['raftlog', logRandom],
     ['tokens', tokensRandom],
-  ])('of @leastwise/%s are drawn when they are asked for, none lie ready in memory', (_, random) => {
+  ])('of leastwise/%s are drawn when they are asked for, none lie ready in memory', (_, random) => {
     random.bytes(16)
     for (const byte of [1, 2, 3]) {
       drawOnly(byte)

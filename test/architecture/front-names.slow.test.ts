@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest'
 import { ROOT } from './repository.ts'
 
 const ENTRIES = ['identity', 'raftlog', 'secrets', 'tokens'].flatMap((name) => [
-  `@leastwise/${name}`,
-  `@leastwise/${name}/node`,
+  `leastwise/${name}`,
+  `leastwise/${name}/node`,
 ])
 
 const WORKER = `
@@ -69,7 +69,7 @@ describe('the main entry points of the four small packages', () => {
     expect(offeredBy(entry)).toEqual(expect.arrayContaining(tools))
   })
 
-  it.each(ENTRIES.filter((entry) => entry !== '@leastwise/tokens/node'))(
+  it.each(ENTRIES.filter((entry) => entry !== 'leastwise/tokens/node'))(
     '%s/parts has each value of the main entry point',
     async (entry) => {
       const [main, parts] = [await load(entry), await load(`${entry}/parts`)]

@@ -10,6 +10,7 @@ it('the build tools ignore the files of Finder and Explorer, CRLF, and the remai
   const strays = ['.DS_Store', 'Thumbs.db', 'gone/dist/index.js', 'a/.DS_Store', 'a/src/._index.ts']
   const files = {
     ...Object.fromEntries(strays.map((path) => [`packages/${path}`, ''])),
+    'package.json': '{ "exports": {} }',
     'packages/a/package.json': '{}',
     'packages/a/src/index.ts': 'a\r\nb\r\n',
     'tools/packages.mjs': readText('tools/packages.mjs'),

@@ -4,9 +4,9 @@ import { runInNewContext } from 'node:vm'
 import { createFileRegistry, type DescFile, toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { describe, expect, it } from 'vitest'
-import { inPackages, ROOT, readText } from './repository.ts'
+import { inPackages, ROOT, readText } from '../../../test/architecture/repository.ts'
 
-const { decodeDescriptor, RUNTIME_CODE } = (await import(join(ROOT, 'tools/build/bundle-descriptors.mjs'))) as {
+const { decodeDescriptor, RUNTIME_CODE } = (await import(join(ROOT, 'manager/tools/descriptors.mjs'))) as {
   decodeDescriptor: (base64: string) => string
   RUNTIME_CODE: string
 }
@@ -17,10 +17,10 @@ describe('a descriptor of Protocol Buffers that the build has decoded', () => {
     json: string,
     imports: DescFile[],
   ) => DescFile
-  const files = ['raftlog', 'raftlog-etcd', 'swarm'].flatMap((name) =>
-    readdirSync(join(ROOT, inPackages(name), 'src/gen'), { recursive: true, encoding: 'utf8' })
+  const files = ['external/src/kms', 'raftlog-etcd/src', 'swarm/src'].flatMap((folder) =>
+    readdirSync(join(ROOT, inPackages(folder), 'gen'), { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('_pb.ts'))
-      .map((path) => join(inPackages(name), 'src/gen', path)),
+      .map((path) => join(inPackages(folder), 'gen', path)),
   )
   /** All that the library derives from a descriptor. Links to other descriptors become their names. */
   const derived = (file: DescFile): string =>
