@@ -12,10 +12,9 @@ const OF_MANAGER = ['index', 'etcd/index', 'postgres/index', 'root/index', 'sour
 
 /**
  * What the manager's build imports from the build of the SDK. This code has state for the whole process, such as its
- * directories of secrets, or it takes objects of the SDK. `disk-option` has a symbol that both builds export.
+ * directories of secrets, or it takes objects of the SDK.
  */
 const BESIDE_SDK = {
-  'disk-option': 'blocks/worker/src/system/disk-option.ts',
   journal: 'manager/packages/cluster/src/journal.ts',
   'open-node': 'manager/packages/runner/src/open-node.ts',
   'run-with-files': 'manager/packages/runner/src/programs/run-with-files.ts',
@@ -83,11 +82,12 @@ const toEntryPoints = {
 const toBuildOfSdk = {
   name: 'to-build-of-sdk',
   resolveId: {
-    filter: { id: new RegExp(`/(${Object.keys(BESIDE_SDK).join('|')})(\\.ts)?$`) },
-    handler(id, _importer, { kind }) {
-      const name = id.split('/').at(-1).replace(/\.ts$/, '')
-      return kind === 'dynamic-import' || name === 'disk-option' ? { id: `${IN_DIST}${name}.js`, external: true } : null
-    },
+    filter: { id: /\/disk-option\.ts$/ },
+    handler: () => ({ id: `${IN_DIST}../chunks/disk-option.js`, external: true }),
+  },
+  resolveDynamicImport: (id) => {
+    const name = id.split('/').at(-1).replace(/\.ts$/, '')
+    return Object.hasOwn(BESIDE_SDK, name) ? { id: `${IN_DIST}${name}.js`, external: true } : null
   },
 }
 

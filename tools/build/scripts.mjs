@@ -32,28 +32,50 @@ function heightOf(name) {
   return Math.max(-1, ...lower.map(heightOf)) + 1
 }
 
+/** A user of one small package should not load what these blocks have for the others. */
+const FOR_SEVERAL = ['external', 'server']
+
+/** Returns null for what Rolldown places itself: what is loaded on demand, and what only one entry point needs. */
+function chunkOf(name, id, entries, context) {
+  const entryPoints = entryPointsOf(id, entries, context)
+  if (entryPoints.length < 2 || context.getModuleInfo(id).isEntry) return null
+  const kind = KINDS.findLast((each) => entryPoints.every((entryPoint) => each.test.test(entryPoint)))
+  const users = FOR_SEVERAL.includes(name) ? [...new Set(entryPoints.map((each) => each.split('/')[0]))] : []
+  return { kind, isOfOne: users.length === 1, name: [name, ...users].join('-') + kind.ending }
+}
+
+const KINDS = [
+  { ending: '', test: /./ },
+  { ending: '-web', test: /\/web\// },
+  { ending: '-node', test: /node|stores/ },
+]
+
 /**
  * A start costs more for each file, so a package has one chunk for its pure code, and one for the code that needs Node
- * or the libraries for browsers. Rolldown places what is loaded on demand, and what only one entry point needs.
+ * or the libraries for browsers. A chunk also takes each import that no earlier chunk has. So the lower packages, the
+ * pure code and the shared code come first.
  */
 function groupsOf(name, entries) {
-  const isOwn = (id) => fromRoot(id).startsWith(`${inPackages(name)}/src/`)
-  const chunkOf = (id, context) => {
-    const entryPoints = entryPointsOf(id, entries, context)
-    if (entryPoints.length < 2 || context.getModuleInfo(id).isEntry) return null
-    if (entryPoints.every((entryPoint) => entryPoint.includes('/web/'))) return `${name}-web`
-    return entryPoints.every((entryPoint) => /node|stores/.test(entryPoint)) ? `${name}-node` : name
-  }
-  // A chunk also takes each import that no earlier chunk has. So the lower packages and the pure code come first.
-  return [name, `${name}-web`, `${name}-node`].map((chunk, at) => ({
-    name: (id, context) => (chunkOf(id, context) === chunk ? chunk : null),
-    test: isOwn,
+  const test = (id) => fromRoot(id).startsWith(`${inPackages(name)}/src/`)
+  const steps = KINDS.flatMap((kind) => [false, true].map((isOfOne) => ({ kind, isOfOne })))
+  return steps.map(({ kind, isOfOne }, at) => ({
+    test,
     priority: 1000 - 10 * heightOf(name) - at,
+    name(id, context) {
+      const chunk = chunkOf(name, id, entries, context)
+      return chunk?.kind === kind && chunk.isOfOne === isOfOne ? chunk.name : null
+    },
   }))
 }
 
 /** The import of this chunk loads a polyfill, so the field `sideEffects` of the manifest names it. */
 const X509 = { name: 'identity-x509', test: /identity.src.x509.(door|views)\.ts$/ }
+
+/** The manager's own build imports this chunk. With a copy in each, `export *` from both would lose its symbol. */
+const DISK_OPTION = { name: 'disk-option', test: /worker.src.system.disk-option\.ts$/, priority: 2000 }
+
+/** `leastwise/operator` needs only this of `mtls`. It imports only `base`, so it comes right after that package. */
+const HTTP = { name: 'http', test: /mtls.src.(http.|follow-renewals)/, priority: 991 }
 
 /** A list of exports that another list repeats leaves an empty chunk, which each start would load. */
 function withoutEmptyChunks(files) {
@@ -78,7 +100,7 @@ export async function buildScripts(entries) {
     {
       chunkFileNames: 'chunks/[name].js',
       postBanner: licencesIn,
-      codeSplitting: { groups: [...SDK.flatMap((name) => groupsOf(name, entries)), X509] },
+      codeSplitting: { groups: [...SDK.flatMap((name) => groupsOf(name, entries)), X509, HTTP, DISK_OPTION] },
     },
   )
   return withoutEmptyChunks(files)

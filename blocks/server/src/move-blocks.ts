@@ -1,8 +1,7 @@
-// The public `moveBlocks`. `runMove` of `storage` does the work, and gets `IdentityError` as the class of its errors. It
-// is imported on demand, so that only a program that moves its blocks loads it.
+// The public `moveBlocks`. `runMove` of `storage` does the work, and gets `IdentityError` as the class of its errors. Both
+// are imported on demand, so that `leastwise/stores` stays small.
 
 import { copyWithKeys } from '@leastwise/base'
-import { IdentityError } from '@leastwise/identity/errors.ts'
 import type { MoveBlocksOptions } from '@leastwise/storage/move/move-options.ts'
 
 /**
@@ -31,6 +30,7 @@ export async function moveBlocks(options: MoveBlocksOptions): Promise<void> {
   const [ownOptions, wipe] = copyWithKeys(options)
   try {
     const { runMove } = await import('@leastwise/storage/move/run-move.ts')
+    const { IdentityError } = await import('@leastwise/identity/errors.ts')
     await runMove(ownOptions, IdentityError)
   } finally {
     wipe()

@@ -1,5 +1,4 @@
-// `leastwise` and `leastwise/secrets/node` both import this entry point. With a copy in each, `export *` from both would
-// lose the name.
+// The option that allows secrets on a disk. `leastwise` and `leastwise/secrets/node` both export it.
 
 /**
  * **Danger**: writes the secrets of tasks to an ordinary disk if the system has no in-memory file system. Use it only
