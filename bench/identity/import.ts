@@ -14,8 +14,8 @@ function importMs(specifiers: readonly string[]): number {
   return Number(stdout)
 }
 
-const CORE: readonly string[] = ['@leastwise/identity']
-const WHOLE: readonly string[] = ['@leastwise/identity', '@leastwise/identity/node']
+const CORE: readonly string[] = ['leastwise/identity']
+const WHOLE: readonly string[] = ['leastwise/identity', 'leastwise/identity/node']
 // The library refuses to load without the polyfill.
 const THEIRS: readonly string[] = ['reflect-metadata', '@peculiar/x509']
 
@@ -33,7 +33,7 @@ export const importing: Area = async function* (effort) {
   for (const [ours, all] of shares) {
     const { median, spread } = summarize(all)
     yield {
-      job: `import of ${ours.join(' and ').replace(' and @leastwise/identity', ' and ')}`,
+      job: `import of ${ours.join(' and ').replace(' and leastwise/identity', ' and ')}`,
       versus: 'import of @peculiar/x509',
       value: median,
       unit: 'of the time',

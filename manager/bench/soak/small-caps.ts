@@ -18,7 +18,7 @@ const CHANGES: readonly (readonly [RegExp | string, string])[] = [
  */
 export const load: LoadHookSync = (url, context, nextLoad) => {
   const loaded = nextLoad(url, context)
-  if (!url.includes('/packages/cluster/dist/') || loaded.source === undefined) return loaded
+  if (!url.includes('/dist/cluster/') || loaded.source === undefined) return loaded
   const built = Buffer.from(loaded.source as Uint8Array).toString()
   return { ...loaded, source: CHANGES.reduce((source, [from, to]) => source.replace(from, to), built) }
 }

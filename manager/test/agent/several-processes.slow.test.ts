@@ -173,7 +173,7 @@ describe('a node with the multiProcess option', () => {
     const options = { ...(await nodeOptions(manager)), multiProcess: true }
     await using sandbox = new Sandbox()
     const program = sandbox.path('program.mjs')
-    const entry = new URL('../../packages/cluster/dist/index.js', import.meta.url).href
+    const entry = new URL('../../../dist/cluster/index.js', import.meta.url).href
     writeFileSync(
       program,
       `import cluster from 'node:cluster'

@@ -88,7 +88,7 @@ describe.skipIf(!('enableCompileCache' in Module))("the command's compile cache"
   it('is not switched on by the library', async () => {
     const script = `
       import { getCompileCacheDir } from 'node:module'
-      const { openManager } = await import(${JSON.stringify(join(CLUSTER, 'dist/index.js'))})
+      const { openManager } = await import(${JSON.stringify(join(CLUSTER, '../../../dist/cluster/index.js'))})
       await (await openManager({ directory: 'manager', listen: '127.0.0.1:0' })).close()
       console.log(getCompileCacheDir())`
     expect(await node(['--input-type=module', '--eval', script], { HOME: createHome() })).toBe('undefined\n')

@@ -264,6 +264,6 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
       'serveWorkloadApi',
     ]
     expect(names.filter((name) => code.some((text) => text.includes(`function ${name}(`)))).toEqual(['openRunFiles'])
-    expect(stdout).not.toMatch(/start-manager|\/(raftlog|trust)\/dist/)
+    expect(stdout).not.toMatch(/start-manager|\/dist\/(chunks\/)?(raftlog|log|trust)\b/)
   })
 })

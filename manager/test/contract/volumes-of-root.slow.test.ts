@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { NOBODY, noOrdinaryUser } from '../cluster/support/cluster-processes.ts'
 
-const dist = new URL('../../packages/cluster/dist/', import.meta.url).href
+const dist = new URL('../../../dist/cluster/', import.meta.url).href
 
 /** Opens a manager and a node, and prints their ids and the number of warnings. */
 const PROGRAM = `

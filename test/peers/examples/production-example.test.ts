@@ -30,7 +30,7 @@ async function openProject(settings: NodeJS.ProcessEnv = {}) {
   const write = (name: string, text: string): void => writeFileSync(join(cwd, name), adapt(text))
   for (const [name, text] of FILES) write(name, text)
   mkdirSync(join(cwd, 'node_modules'))
-  for (const name of ['@leastwise', 'jose', 'pg'])
+  for (const name of ['leastwise', 'jose', 'pg'])
     symlinkSync(resolve(import.meta.dirname, '../../../node_modules', name), join(cwd, 'node_modules', name))
   const folders = [process.execPath, program('haproxy'), program('initdb')].map((path) => dirname(path))
   const env: NodeJS.ProcessEnv = { PATH: [...folders, process.env['PATH']].join(':'), ...settings }

@@ -58,8 +58,8 @@ describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEE
     const project = tempDir()
     await installPackages(project, ['bullmq@6.9.0', 'ioredis@6.2.0', 'ws@8.23.4'])
     symlinkSync(
-      resolve(import.meta.dirname, '../../../node_modules/@leastwise'),
-      join(project, 'node_modules/@leastwise'),
+      resolve(import.meta.dirname, '../../../node_modules/leastwise'),
+      join(project, 'node_modules/leastwise'),
     )
     const [redisPort, nginxPort, serverPort] = [await freePort(), await freePort(), await freePort()]
     const behindNginx = await startRecorder(`127.0.0.1:${serverPort}`)

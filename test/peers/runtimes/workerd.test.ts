@@ -45,7 +45,7 @@ async function bundleWorker(): Promise<string> {
       {
         name: 'page',
         resolveId: (id) => (id === 'ca-key.mjs' ? pageFile : null),
-        load: (id) => (id === pageFile ? text.replace("'leastwise/", "'@leastwise/") : null),
+        load: (id) => (id === pageFile ? text : null),
       },
     ],
   })

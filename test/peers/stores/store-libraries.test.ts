@@ -176,7 +176,7 @@ const DECLARED_TYPES = {
 
 it('each supported handle compiles by its declared type', { timeout: BUILD_LIMIT_MS }, () => {
   const root = join(import.meta.dirname, '../../..')
-  const stores = join(root, 'packages/base/dist/node/stores/ready-stores.js')
+  const stores = join(root, 'dist/stores/index.js')
   const lines = Object.entries(DECLARED_TYPES).flatMap(([store, packages]) =>
     Object.entries(packages).flatMap(([from, types]) =>
       types.map((type) => `void ((given: import('${from}').${type}) => stores.${store}(given))`),

@@ -16,9 +16,7 @@ const changedAt = (file: string): number => statSync(join(ROOT, file), { throwIf
 
 /** Why the package cannot be installed, or null if it can. */
 export const lacksPackage = (): string | null =>
-  changedAt(TARBALL) > changedAt('manager/packages/cluster/dist/index.js')
-    ? null
-    : `no current ${TARBALL} (npm run package)`
+  changedAt(TARBALL) > changedAt('dist/cluster/index.js') ? null : `no current ${TARBALL} (npm run package)`
 
 export const readPage = (page: string): string => readFileSync(join(ROOT, 'docs', page), 'utf8')
 

@@ -12,7 +12,7 @@ Error.stackTraceLimit = 30
 createHook({
   init(id, type, _trigger, timer) {
     if (type !== 'Timeout') return
-    const place = new Error().stack.split('\n').find((line) => line.includes('/packages/'))
+    const place = new Error().stack.split('\n').find((line) => /\/(dist|packages|blocks)\//.test(line))
     if (place !== undefined) timers.set(id, { timer: new WeakRef(timer), place: place.trim() })
   },
 }).enable()

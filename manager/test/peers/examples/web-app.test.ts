@@ -46,12 +46,7 @@ function startExample(name: string, env: Readonly<Record<string, string>>) {
   const source = readFileSync(join(ROOT, 'manager/examples/web-app', name), 'utf8')
   mkdirSync(PROGRAMS, { recursive: true })
   const file = join(PROGRAMS, `${env['PORT'] ?? ''}${name}`)
-  writeFileSync(
-    file,
-    source
-      .replaceAll("'leastwise/identity", "'@leastwise/identity")
-      .replaceAll("from 'leastwise", "from '@leastwise/cluster"),
-  )
+  writeFileSync(file, source)
   return start([process.execPath, file], env)
 }
 

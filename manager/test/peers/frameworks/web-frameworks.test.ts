@@ -75,8 +75,7 @@ async function startRecipe(serverFile: string) {
 describePeer('the recipes of the guide on web frameworks', needs('setpriv'), () => {
   beforeAll(() => {
     mkdirSync(PROGRAMS, { recursive: true })
-    for (const { flags, text } of recipes)
-      writeFileSync(join(PROGRAMS, flags[0]!), text.replaceAll("from 'leastwise", "from '@leastwise/cluster"))
+    for (const { flags, text } of recipes) writeFileSync(join(PROGRAMS, flags[0]!), text)
   })
   beforeEach(() => {
     setProxyVariables()

@@ -23,8 +23,6 @@ function writePrograms(): void {
   })
   for (const file of ['machines.mjs', 'server.mjs', 'agent.mjs']) {
     const text = readFileSync(join(ROOT, 'manager/examples/shared-token', file), 'utf8')
-      .replaceAll("'leastwise/identity", "'@leastwise/identity")
-      .replaceAll("from 'leastwise", "from '@leastwise/cluster")
     writeFileSync(join(PROGRAMS, file), text)
   }
 }

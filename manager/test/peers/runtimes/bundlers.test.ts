@@ -100,7 +100,7 @@ describe('a minified bundle', () => {
     ['openSecrets', 125, 'secrets'],
     ['receiveSecrets', 130, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {
-    const stdin = { contents: `export { ${names} } from '@leastwise/${name}/node'`, resolveDir: import.meta.dirname }
+    const stdin = { contents: `export { ${names} } from 'leastwise/${name}/node'`, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
     expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(limit * 1000)
   })

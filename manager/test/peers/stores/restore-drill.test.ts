@@ -15,10 +15,8 @@ const timeout = 400_000
 async function runDrill(variables: Readonly<Record<string, string>>, ...words: readonly string[]): Promise<void> {
   const cwd = tempDir()
   mkdirSync(join(cwd, 'node_modules'))
-  symlinkSync(join(ROOT, 'manager/packages/cluster'), join(cwd, 'node_modules/leastwise'))
-  // In a checkout, the building blocks are packages of their own.
-  symlinkSync(join(ROOT, 'node_modules/@leastwise'), join(cwd, 'node_modules/@leastwise'))
-  writeFileSync(join(cwd, 'drill.mjs'), program.replaceAll(/'leastwise\/(raftlog|trust)\//g, "'@leastwise/$1/"))
+  symlinkSync(ROOT, join(cwd, 'node_modules/leastwise'))
+  writeFileSync(join(cwd, 'drill.mjs'), program)
   const PATH = `${join(ROOT, 'node_modules/.bin')}${delimiter}${process.env['PATH']}`
   const env = { ...process.env, ...variables, PATH }
   const { stdout } = await promisify(execFile)(process.execPath, ['drill.mjs', ...words], { cwd, env, timeout })

@@ -31,7 +31,7 @@ const commandsOf = (page: string): readonly string[] =>
   blocks(readFileSync(resolve(page), 'utf8')).flatMap((block) => {
     const file = fileNameOf(block)
     if (file === undefined) return block.language === 'sh' ? block.text : []
-    return `cat > ${file} <<'END'\n${block.text.replaceAll("from 'leastwise/", "from '@leastwise/")}\nEND`
+    return `cat > ${file} <<'END'\n${block.text}\nEND`
   })
 
 /** Writes the configuration of a Notary server with a private CA, and gives that CA to the user of the directory. */

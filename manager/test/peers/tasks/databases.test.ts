@@ -96,7 +96,7 @@ describePeer('a database as a service', needs('initdb', 'psql', 'mariadbd', 'mar
     const project = join(directory, `project-${name}`)
     const modules = join(project, 'node_modules')
     mkdirSync(modules, { recursive: true })
-    symlinkSync(resolve('manager/packages/cluster'), join(modules, 'leastwise'))
+    symlinkSync(resolve('.'), join(modules, 'leastwise'))
     for (const module of ['pg', 'mysql2']) symlinkSync(resolve('node_modules', module), join(modules, module))
     cpSync(`manager/examples/${name}`, join(project, name), { recursive: true })
     const { stdout, stderr, status } = spawnSync(
