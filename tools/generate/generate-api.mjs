@@ -6,26 +6,20 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Application, OptionDefaults, TypeScript as ts } from 'typedoc'
-import { INTERNAL, inPackages, PACKAGES, SDK, TOP } from '../packages.mjs'
+import { inPackages, TOP } from '../packages.mjs'
 import { root, writePage } from './page.mjs'
 import { arrangePages } from './typedoc-pages.mjs'
 import { CompactTheme, PageRouter } from './typedoc-theme.mjs'
 import { addInnerTypes, keepTypesAsWritten } from './typedoc-types.mjs'
 
-function listEntryPoints(packageName) {
-  const folder = join(root, inPackages(packageName))
-  const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-  return Object.entries(exports)
-    .filter(([subpath, target]) => typeof target === 'object' && !subpath.endsWith('/internal'))
-    .map(([subpath, target]) => {
-      const specifier = `${packageName === TOP ? 'leastwise' : `leastwise/${packageName}`}${subpath.slice(1)}`
-      const isOfSdk = SDK.includes(packageName) || specifier === 'leastwise/stores'
-      const isParts = specifier.endsWith('/parts') || !(isOfSdk || packageName === TOP)
-      return { specifier, isOfSdk, isParts, file: join(folder, target['@leastwise/source']) }
-    })
-}
-
-const entryPoints = PACKAGES.filter((name) => !INTERNAL.includes(name)).flatMap(listEntryPoints)
+const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+const entryPoints = Object.entries(exports)
+  .filter(([, target]) => typeof target === 'object')
+  .map(([subpath, { '@leastwise/source': source }]) => {
+    const isOfSdk = !source.startsWith('./manager/')
+    const isParts = subpath.endsWith('/parts') || !(isOfSdk || source.startsWith(`./${inPackages(TOP)}/`))
+    return { specifier: `leastwise${subpath.slice(1)}`, isOfSdk, isParts, file: join(root, source) }
+  })
 // A `{@link}` looks for its name in the first entry point that exports its type.
 entryPoints.sort((left, right) => Number(right.isOfSdk) - Number(left.isOfSdk))
 const program = ts.createProgram(
@@ -41,7 +35,7 @@ const program = ts.createProgram(
   },
 )
 
-/** The order of an `index.ts` begins with the calls to learn first. */
+/** A list of exports begins with the calls to learn first. */
 function listExports(file) {
   const checker = program.getTypeChecker()
   return checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file))).map(({ name }) => name)

@@ -34,7 +34,11 @@ function createPage(project, { specifier, isOfSdk, isParts, names }) {
   }
 }
 
-/** The tarball of a small package has only its own pages and this one, which describes what comes from `base`. */
+const SHARED_PACKAGES = ['@leastwise/base', '@leastwise/storage']
+/** The shared page also has these names of other packages. */
+const SHARED_NAMES = ['dangerouslyWriteSecretsToDisk', 'resetsApart']
+
+/** The tarball of a small package has only its own pages and this one, which describes the shared packages. */
 function createSharedPage(project) {
   const module = new DeclarationReflection('What the packages share', ReflectionKind.Module, project)
   return { module, path: 'docs/api/shared.md', exports: new Map(), sections: [] }
@@ -63,8 +67,9 @@ export function arrangePages(project, entryPoints) {
     for (const declaration of declarations) {
       if (placed.has(declaration)) continue
       placed.add(declaration)
-      const isOfBase = project.getSymbolIdFromReflection(declaration).packageName === '@leastwise/base'
-      const home = isOfBase && page.isOfSdk ? sharedPage : page
+      const { packageName } = project.getSymbolIdFromReflection(declaration)
+      const isShared = SHARED_PACKAGES.includes(packageName) || SHARED_NAMES.includes(declaration.name)
+      const home = isShared && page.isOfSdk ? sharedPage : page
       home.sections.push(declaration)
       declaration.parent = home.module
       declaration.isBrief = !main.has(declaration)

@@ -8,9 +8,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { createIdentityFile } from '@leastwise/cluster/operator'
-import { createTestbed } from '@leastwise/cluster/testing'
-import { createConsole } from '@leastwise/console'
+import { createConsole } from 'leastwise/console'
+import { createIdentityFile } from 'leastwise/operator'
+import { createTestbed } from 'leastwise/testing'
 import { chromium } from 'playwright-core'
 
 const identities = mkdtempSync(join(tmpdir(), 'leastwise-'))

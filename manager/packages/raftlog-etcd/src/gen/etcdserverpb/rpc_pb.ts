@@ -6,8 +6,8 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { Event, KeyValue } from '../mvccpb/kv_pb.ts';
-import { file_mvccpb_kv } from '../mvccpb/kv_pb.ts';
+import type { Event, KeyValue } from "../mvccpb/kv_pb.ts";
+import { file_mvccpb_kv } from "../mvccpb/kv_pb.ts";
 import type { Message, UnknownEnum } from "@bufbuild/protobuf";
 
 /**

@@ -6,8 +6,8 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { LogMessage, LogSubscriptionOptions } from '../../docker/swarmkit/v1/log_broker_pb.ts';
-import { file_docker_swarmkit_v1_log_broker } from '../../docker/swarmkit/v1/log_broker_pb.ts';
+import type { LogMessage, LogSubscriptionOptions } from "../../docker/swarmkit/v1/log_broker_pb.ts";
+import { file_docker_swarmkit_v1_log_broker } from "../../docker/swarmkit/v1/log_broker_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**

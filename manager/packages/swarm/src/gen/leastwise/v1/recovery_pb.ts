@@ -7,8 +7,8 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { KeptLists } from './evictions_pb.ts';
-import { file_leastwise_v1_evictions } from './evictions_pb.ts';
+import type { KeptLists } from "./evictions_pb.ts";
+import { file_leastwise_v1_evictions } from "./evictions_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**

@@ -6,14 +6,14 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { EncryptionKey, Node, NodeDescription, WeightedPeer } from './node_pb.ts';
-import { file_docker_swarmkit_v1_node } from './node_pb.ts';
-import type { Secret, Task, TaskStatus } from './task_pb.ts';
-import { file_docker_swarmkit_v1_task } from './task_pb.ts';
+import type { EncryptionKey, Node, NodeDescription, WeightedPeer } from "./node_pb.ts";
+import { file_docker_swarmkit_v1_node } from "./node_pb.ts";
+import type { Secret, Task, TaskStatus } from "./task_pb.ts";
+import { file_docker_swarmkit_v1_task } from "./task_pb.ts";
 import type { Duration } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration } from "@bufbuild/protobuf/wkt";
-import type { ReportRequest } from '../../../leastwise/v1/secret_reports_pb.ts';
-import { file_leastwise_v1_secret_reports } from '../../../leastwise/v1/secret_reports_pb.ts';
+import type { ReportRequest } from "../../../leastwise/v1/secret_reports_pb.ts";
+import { file_leastwise_v1_secret_reports } from "../../../leastwise/v1/secret_reports_pb.ts";
 import type { Message, UnknownEnum } from "@bufbuild/protobuf";
 
 /**

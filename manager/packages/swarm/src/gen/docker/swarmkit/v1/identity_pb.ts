@@ -7,8 +7,8 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { Availability, Certificate, IssuanceStatus, Membership, NodeRole, Version } from './node_pb.ts';
-import { file_docker_swarmkit_v1_node } from './node_pb.ts';
+import type { Availability, Certificate, IssuanceStatus, Membership, NodeRole, Version } from "./node_pb.ts";
+import { file_docker_swarmkit_v1_node } from "./node_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
