@@ -83,7 +83,7 @@ export function linkCa(ca: Ca, block: Block, log: CaLog, parts: LinkParts): void
     checkOldStore: log.checkOldStore,
     ...partsForIdentity,
   }
-  // `link` serves `openIdentity`. `watch` also serves `openSecrets`, which is in another package.
+  // `link` serves `openIdentity`. `watch` also serves `openSecrets`, which may come from another tarball.
   Object.defineProperty(ca, CA_LINK, { value: link })
 
   // The type `ListWatch` explains each member.

@@ -1,4 +1,4 @@
-// Parses a certificate request for the CA. The strict parser of this package sees it first. Only an RSA request reaches a
+// Parses a certificate request for the CA. The strict parser of `identity` sees it first. Only an RSA request reaches a
 // library, and only if the application has allowed RSA. The caller verifies the signature.
 //
 // A node's certificate gets no host names, so the CA warns an application whose request has asked for some.

@@ -25,7 +25,7 @@ export async function retryUntilDirectoryFree<Taken>(
       return await take()
     } catch (error) {
       const code = errorCodeOf(error)
-      // Both codes say that the directory is held. `LOG_BUSY` is the code of the package `raftlog`.
+      // Both codes say that the directory is held. `LOG_BUSY` is the code of a log.
       if ((code !== 'ALREADY_RUNNING' && code !== 'LOG_BUSY') || waitForDirectoryMs === 0 || clock.now() >= until)
         throw error
     }

@@ -46,7 +46,7 @@ export type Decide<State, Event> = (state: State) => readonly Event[]
  */
 export const EMPTY_RECORD: readonly never[] = []
 
-/** A state that is stored as encrypted events. It is for packages that must not depend on `raftlog`. */
+/** A state that is stored as encrypted events. It is for packages that must not depend on `log`. */
 export interface BlockState<State, Event> {
   /** Returns the state after all durable events that this process has read. */
   readonly state: () => State

@@ -72,7 +72,7 @@ const listedKeyOf = ({ publicKey }: Signer): OwnKey =>
  * Opens an operator's signing keys. They are the files in `directory`, which `wrapper` encrypts, and the signers in
  * `others`, which may be in an HSM.
  *
- * The files are key files of `@leastwise/identity`, whose errors are passed on.
+ * The files are key files of `leastwise/identity`, whose errors are passed on.
  */
 export function signingKeys(directory: string, wrapper: KeyWrapper, others: readonly Signer[]): SigningKeys {
   // Each signature of these signers is verified. A draft, which is a change that waits for signatures, keeps the first
