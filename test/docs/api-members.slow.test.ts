@@ -1,30 +1,18 @@
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
 import { describe, expect, it } from 'vitest'
-import { has, inPackages, ROOT } from '../architecture/repository.ts'
+import { ENTRY_POINTS, ROOT } from '../architecture/repository.ts'
 import { pages } from './manual-pages.ts'
 
-interface Manifest {
-  readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>
-}
-
-const PACKAGES = ['identity', 'raftlog', 'secrets', 'tokens', 'trust', ...(has('manager') ? ['cluster'] : [])]
+const PACKAGES = ['identity', 'raftlog', 'secrets', 'stores', 'tokens', 'trust', 'cluster']
 
 /** The manager's page on events has the fields of these types. */
 const EVENTS = ['ManagerEvent', 'NodeEvent']
 
-function entryPointsOf(name: string): readonly { name: string; specifier: string; file: string }[] {
-  const folder = join(ROOT, inPackages(name))
-  const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
-  return Object.entries(exports).flatMap(([subpath, target]) => {
-    if (typeof target === 'string' || subpath.endsWith('/internal')) return []
-    const specifier = `leastwise${name === 'cluster' ? '' : `/${name}`}${subpath.slice(1)}`
-    return { name, specifier, file: join(folder, target['@leastwise/source']!) }
-  })
-}
-
-const entryPoints = PACKAGES.flatMap(entryPointsOf)
+const entryPoints = ENTRY_POINTS.filter(({ name }) => PACKAGES.includes(name)).map((entryPoint) => ({
+  ...entryPoint,
+  file: join(ROOT, entryPoint.source),
+}))
 const program = ts.createProgram(
   entryPoints.map(({ file }) => file),
   { module: ts.ModuleKind.NodeNext, customConditions: ['@leastwise/source'], lib: ['lib.es5.d.ts'], types: [] },
@@ -52,7 +40,9 @@ const pageOf = (specifier: string): string =>
 
 /** The tarball of a small package has only its own pages and the shared page. */
 function textFor(name: string): string {
-  const pattern = ['trust', 'cluster'].includes(name) ? /^docs\/(manager\/)?api\// : `^docs/api/(${name}|shared)`
+  const pattern = ['stores', 'trust', 'cluster'].includes(name)
+    ? /^docs\/(manager\/)?api\//
+    : `^docs/api/(${name}|shared)`
   return [...pages].flatMap(([page, text]) => (new RegExp(pattern).test(page) ? text : [])).join('\n')
 }
 

@@ -1,28 +1,37 @@
 import { execFile } from 'node:child_process'
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
+import { type Manifest, ROOT, readManifest } from '../architecture/repository.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { blocks } from './blocks.ts'
 import { RUN_ALONE } from './executed.ts'
 
-const ROOT = resolve(import.meta.dirname, '../..')
+interface SmallPackage {
+  readonly manifest: Manifest
+  readonly texts: Readonly<Record<string, string>>
+}
 
-/** Makes a project with the built package and the dependencies of its manifest, of which only `base` is ours. */
-function projectWith(name: string): string {
-  const [project, source] = [tempDir(), join(ROOT, 'packages', name)]
-  for (const part of ['dist', 'package.json'])
-    cpSync(join(source, part), join(project, 'node_modules/@leastwise', name, part), {
-      recursive: true,
-      filter: (path) => !/\.(map|ts)$/.test(path),
-    })
-  const { dependencies } = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8')) as { dependencies: object }
-  for (const library of Object.keys(dependencies)) {
-    mkdirSync(dirname(join(project, 'node_modules', library)), { recursive: true })
-    symlinkSync(join(ROOT, 'node_modules', library), join(project, 'node_modules', library))
+const { smallPackage } = (await import(/* @vite-ignore */ join(ROOT, 'tools/release/small-package.mjs'))) as {
+  smallPackage: (name: string, whole: Manifest) => Promise<SmallPackage>
+}
+
+/** Makes a project with the files of the package's tarball, and only the libraries that its manifest names. */
+async function projectWith(name: string): Promise<string> {
+  const modules = join(tempDir(), 'node_modules')
+  const { manifest, texts } = await smallPackage(name, readManifest())
+  for (const [path, text] of Object.entries({ ...texts, 'package.json': JSON.stringify(manifest) })) {
+    const file = join(modules, manifest.name, path)
+    mkdirSync(dirname(file), { recursive: true })
+    writeFileSync(file, text)
   }
-  return project
+  for (const library of Object.keys(manifest.dependencies ?? {})) {
+    expect(library).not.toContain('leastwise')
+    mkdirSync(dirname(join(modules, library)), { recursive: true })
+    symlinkSync(join(ROOT, 'node_modules', library), join(modules, library))
+  }
+  return dirname(modules)
 }
 
 async function run(project: string, code: string, ...flags: string[]): Promise<string> {
@@ -45,7 +54,7 @@ const PRINTED = {
 describe('a small package alone', () => {
   it.each(RUN_ALONE)('runs the first example of its README twice, as plain JavaScript: %s', async (name) => {
     const { text } = blocks(readFileSync(join(ROOT, 'packages', name, 'README.md'), 'utf8'))[0]!
-    const project = projectWith(name)
+    const project = await projectWith(name)
     expect((await run(project, text)) + (await run(project, text))).toMatch(PRINTED[name])
   })
 
@@ -64,6 +73,6 @@ describe('a small package alone', () => {
       console.log(toX509Certificate(root.certificate).subject, toX509Certificate(signed).publicKey.algorithm.name)
       await ca.close()`
     const flags = ['--no-experimental-detect-module', '--no-experimental-require-module']
-    expect(await run(projectWith('identity'), program, ...flags)).toBe('CN=swarm-ca RSASSA-PKCS1-v1_5\n')
+    expect(await run(await projectWith('identity'), program, ...flags)).toBe('CN=swarm-ca RSASSA-PKCS1-v1_5\n')
   })
 })

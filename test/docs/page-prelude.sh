@@ -1,10 +1,10 @@
 # The functions that the hidden commands of a page can call. The shell of each page reads this file first.
 
-# enter_project DIRECTORY: makes an empty project with `leastwise` and the packages of this repository.
+# enter_project DIRECTORY: makes an empty project with the build of `leastwise` and the libraries of this repository.
 enter_project() {
-  mkdir -p "$1/shop/node_modules"
-  cp -r "$SCRATCH/leastwise" "$1/shop/node_modules"
-  ln -s "$REPOSITORY" "$1/shop/node_modules/.repository"
+  # This is no link to the whole repository, so that a page which writes into it leaves the repository unchanged.
+  mkdir -p "$1/shop/node_modules/leastwise"
+  ln -s "$REPOSITORY/package.json" "$REPOSITORY/dist" "$1/shop/node_modules/leastwise"
   ln -s "$REPOSITORY/node_modules/.bin" "$1/shop/node_modules/.bin"
   ln -s "$REPOSITORY/node_modules" "$1/node_modules"
   export HOME=$1 PATH="$1/shop/node_modules/.bin:$PATH"

@@ -37,7 +37,7 @@ describe('the README', () => {
     ])
     for (const [path, calls] of cells) {
       expect(Object.keys(exports)).toContain(`./${path}`)
-      const exported = Object.keys((await import(/* @vite-ignore */ `@leastwise/${path}`)) as object)
+      const exported = Object.keys((await import(/* @vite-ignore */ `leastwise/${path}`)) as object)
       expect(exported).toEqual(expect.arrayContaining(calls!.replaceAll('`', '').split(', ')))
     }
   })

@@ -26,8 +26,8 @@ async function runInEmptyDirectory(file: string): Promise<void> {
 }
 
 interface Side {
-  /** The folder of the packages whose doc comments have the examples. */
-  readonly folder: string
+  /** The folders of the packages whose doc comments have the examples. */
+  readonly folders: readonly string[]
   /** The pages whose `ts` blocks run alone. */
   readonly pages: readonly string[]
   /** The pages whose TypeScript files only have to compile. */
@@ -39,11 +39,11 @@ interface Side {
 }
 
 /** Defines the tests that compile and run the examples of the SDK or of the manager. Returns the examples that run. */
-export function describeExamples({ folder, pages, pagesInOrder, calls, withPeers }: Side): readonly Example[] {
+export function describeExamples({ folders, pages, pagesInOrder, calls, withPeers }: Side): readonly Example[] {
   // Below `dist`, which every other tool already leaves alone, and inside the repository, so that imports resolve.
   const directory = join(ROOT, `test/dist/readme-blocks-${process.pid}`)
   const inPages = examplesInPages(ROOT, pages)
-  const inComments = examplesInComments(ROOT, [folder])
+  const inComments = examplesInComments(ROOT, folders)
   const examples = [...inPages, ...inComments].map((example) => ({ ...example, file: join(directory, example.file) }))
   const pageFiles = pagesInOrder.flatMap((page) => filesOfPage(ROOT, page))
   const compiled = [...examples, ...pageFiles.map(({ file, text }) => ({ file: join(directory, file), text }))]
@@ -55,15 +55,8 @@ export function describeExamples({ folder, pages, pagesInOrder, calls, withPeers
     mkdirSync(directory, { recursive: true })
     // `export {}` makes each block a module, also one that imports nothing.
     for (const { file, text } of compiled) {
-      const inside = text
-        .replaceAll(
-          /from 'leastwise\/(console|tokens|identity|raftlog|raftlog-etcd|secrets|swarm|trust)\b/g,
-          "from '@leastwise/$1",
-        )
-        .replaceAll("from 'leastwise/stores'", "from 'leastwise/stores'")
-        .replaceAll("from 'leastwise", "from '@leastwise/cluster")
       mkdirSync(dirname(file), { recursive: true })
-      writeFileSync(file, `${inside}\nexport {}\n`)
+      writeFileSync(file, `${text}\nexport {}\n`)
     }
   })
 
@@ -77,9 +70,12 @@ export function describeExamples({ folder, pages, pagesInOrder, calls, withPeers
       expect(lines.some((line) => line.includes(`${call}(`) && !line.includes('joining'))).toBe(true)
     })
 
-    it.each(pages.filter((page) => page.includes('packages/')))('%s has at least one that is executed', (page) => {
-      expect(executed.map((example) => example.page)).toContain(page)
-    })
+    it.each(pages.filter((page) => /(packages|blocks)\//.test(page)))(
+      '%s has at least one that is executed',
+      (page) => {
+        expect(executed.map((example) => example.page)).toContain(page)
+      },
+    )
 
     it.each(executed)('$title runs in an empty directory', async ({ file }) => {
       await runInEmptyDirectory(file)
@@ -94,7 +90,7 @@ export function describeExamples({ folder, pages, pagesInOrder, calls, withPeers
 
     it('each program of a doc comment runs here, or with its peer', () => {
       const run = [...executed, ...withRegistry]
-      const sources = pathsBelow(folder).filter((path) => /^[^/]+\/src\/.+\.ts$/.test(path))
+      const sources = folders.flatMap(pathsBelow).filter((path) => /^[^/]+\/src\/.+\.ts$/.test(path))
       const left = sources.filter((path) => {
         const programs = readFileSync(join(ROOT, inPackages(path)), 'utf8').match(/@example(?![\s*]+```json)/g) ?? []
         return programs.length > run.filter(({ page }) => page === inPackages(path)).length

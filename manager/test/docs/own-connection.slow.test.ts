@@ -11,7 +11,6 @@ const example = readFileSync(new URL('../../examples/dialed-agents/agent.mjs', i
 /** Starts the example's agent with `connectionStateRecovery`, and returns its URL. */
 async function startRecoveringAgent(password: string): Promise<string> {
   const program = example
-    .replace('leastwise/agent', '@leastwise/cluster/agent')
     .replace("'agent'", JSON.stringify(tempDir()))
     .replace('new Server(server)', 'new Server(server, { connectionStateRecovery: {} })')
     .replace('5001', '0')
