@@ -46,7 +46,7 @@ export function countBranches({ files, words }) {
     transform(source, path) {
       // The bundle lies in another folder, and some modules read files beside their source.
       const code = source.replaceAll('import.meta.url', JSON.stringify(pathToFileURL(path).href))
-      const file = /.*\/packages\/([a-z-]+\/src\/(?!gen\/).+\.ts)$/.exec(path)?.[1]
+      const file = /.*\/(?:packages|blocks)\/([a-z-]+\/src\/(?!(?:kms\/)?gen\/).+\.ts)$/.exec(path)?.[1]
       return file === undefined ? code : rewrite(code, file, this.parse(code, { lang: 'ts' }))
     },
   }

@@ -37,7 +37,7 @@ async function bundle(file) {
     platform: 'node',
     tsconfig: false,
     logLevel: 'silent',
-    external: /^(?!@leastwise\/|@oxc-project\/)[@a-z]/,
+    external: /^(?!@?leastwise(\/|$)|@oxc-project\/)[@a-z]/,
     resolve: { conditionNames: ['@leastwise/source', 'import', 'node', 'default'] },
     transform: { target: 'es2023' },
     plugins: [countBranches(branches)],

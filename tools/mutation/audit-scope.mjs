@@ -2,41 +2,42 @@
 //
 //   node tools/mutation/audit-scope.mjs   lists the files of each unit
 import { realpathSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 import { rolldown } from 'rolldown'
+import { inPackages } from '../packages.mjs'
+import { sourceAt } from './pins-checks.mjs'
 
-const PACKAGES = join(import.meta.dirname, '../..', 'packages')
-
-/** The blocks and the pure calls of the five jobs, and the check of signed work, by the folder of their entry point. */
+/** The blocks and the pure calls of the five jobs, and the check of signed work, by what they are imported from. */
 const CALLS = {
-  'storage/src/move': 'runMove',
-  'identity/src': `selfSignedRoot, openAuthority, issueCertificate, createCsr, parseCsr, verifyCsr, renewalDelay,
+  '@leastwise/storage/move/run-move.ts': 'runMove',
+  'leastwise/identity': `selfSignedRoot, openAuthority, issueCertificate, createCsr, parseCsr, verifyCsr, renewalDelay,
     verifyPeer, allowRoles, parseCertificate, parseClusterId, parseNodeId, parseZone, issueHostCertificate`,
-  'mtls/src': `openCa, openIdentity, memoryStore, mongoStore, mysqlStore, postgresStore, redisStore,
+  'leastwise/identity/node': `openCa, openIdentity, memoryStore, mongoStore, mysqlStore, postgresStore, redisStore,
     sqliteStore, createNodeKey, exportPrivateKey, openSigner, systemDigest, systemRandom, systemVerifier`,
-  'raftlog/src': 'openEnvelope',
-  'log/src': 'openJournal, openRaftStorage, encodeEvent, decodeEvent, fileKeyStore, nodeCipherSuite',
-  'secrets/src': `secretCatalogue, assignmentsOf, completeSet, createHold, planDelivery, deliver, withdraw, memoryMount,
-    encodeAssignmentSet, decodeAssignmentSet, encodeCatalogueEvent, decodeCatalogueEvent`,
-  'worker/src': 'openSecrets, receiveSecrets, placeSecrets',
-  'tokens/src': 'tokenRegistry, mintJoinToken, redeemJoinToken, parseJoinToken, verifyTrustBundle, createId',
-  'server/src/tokens': 'openJoinTokens, generateUnlockKey',
-  'trust/src/node': 'openWorkCheck',
+  'leastwise/raftlog': 'openEnvelope',
+  'leastwise/raftlog/node': 'openJournal, openRaftStorage, encodeEvent, decodeEvent, fileKeyStore, nodeCipherSuite',
+  'leastwise/secrets': `secretCatalogue, assignmentsOf, completeSet, createHold, planDelivery, deliver, withdraw,
+    memoryMount, encodeAssignmentSet, decodeAssignmentSet, encodeCatalogueEvent, decodeCatalogueEvent`,
+  'leastwise/secrets/node': 'openSecrets, receiveSecrets, placeSecrets',
+  'leastwise/tokens': 'tokenRegistry, mintJoinToken, redeemJoinToken, parseJoinToken, verifyTrustBundle, createId',
+  'leastwise/tokens/node': 'openJoinTokens, generateUnlockKey',
+  'leastwise/trust/node': 'openWorkCheck',
 }
 
-/** The units, with patterns for paths below `packages`. The last match counts. */
+/** The units, with patterns for paths that begin with the name of a package. The last match counts. */
 export const UNITS = {
   'X.509': /^identity\//,
-  'join, renewal, mTLS': /^identity\/src\/(node|renewal)\//,
+  'join, renewal, mTLS':
+    /^(machine|mtls|server\/src\/protocol|identity\/src\/(node|renewal)|membership\/src\/renewal)\//,
   'CA, revocation, root rotation':
-    /^identity\/src\/(node\/blocks\/(ca\/|opening\/open-ca)|membership|rotation|eviction|recovery)/,
-  'join tokens': /^tokens\//,
-  'secret delivery': /^secrets\//,
-  'encrypted state, codecs': /^base\//,
-  'Raft log, journal': /^raftlog\//,
-  'optional: task isolation': /^secrets\/.*(processes\/|isolation)(?!process-watch|\/exposed-files)/,
-  'optional: external CA': /^identity\/src\/(node\/)?external\//,
-  'optional: database adapters': /^base\/src\/node\/stores\/(?!store\.ts|poll-interval)/,
+    /^(server\/src\/(ca\/|open-ca)|external\/src\/ca\/cross-sign|membership\/src\/(?!renewal))/,
+  'join tokens': /^(tokens\/|server\/src\/(tokens\/|open-join-tokens))/,
+  'secret delivery': /^(secrets\/|worker\/|server\/src\/(secrets\/|open-secrets))/,
+  'encrypted state, codecs': /^(base|storage)\//,
+  'Raft log, journal': /^(raftlog|log)\//,
+  'optional: task isolation': /^(secrets|worker)\/.*(processes\/|isolation)(?!process-watch|\/exposed-files)/,
+  'optional: external CA': /^external\/src\/ca\/(?!cross-sign)/,
+  'optional: database adapters': /^storage\/src\/stores\/(?!store\.ts|poll-interval|failure-reason)/,
   'optional: signed work': /^trust\/|^base\/src\/encoding\/strict-json\.ts/,
 }
 
@@ -59,13 +60,14 @@ export function assignUnits(files) {
 /** The unit of each file of the scope. A file belongs to it if a bundle of the calls keeps any of its code. */
 export async function findScope() {
   const program = Object.entries(CALLS)
-    .map(([folder, calls]) => `export { ${calls} } from ${JSON.stringify(join(PACKAGES, folder, 'index.ts'))}`)
+    .map(([specifier, calls]) => `export { ${calls} } from '${specifier}'`)
     .join('\n')
   const forProgram = (result) => (id) => (id === 'blocks' ? result : null)
   const bundler = await rolldown({
     input: 'blocks',
+    cwd: join(import.meta.dirname, '../..'),
     plugins: [{ name: 'program', resolveId: forProgram('blocks'), load: forProgram(program) }],
-    external: /^(?![./]|blocks$|@leastwise\/)/,
+    external: /^(?![./]|blocks$|@?leastwise\/)/,
     resolve: { conditionNames: ['@leastwise/source'] },
     treeshake: { moduleSideEffects: false },
     // A file that has only constants would leave no code behind.
@@ -77,8 +79,8 @@ export async function findScope() {
   const { output } = await bundler.generate({}).finally(() => bundler.close())
   const files = output
     .flatMap(({ modules }) => Object.entries(modules))
-    .filter(([path, { renderedLength }]) => renderedLength > 0 && path.startsWith(PACKAGES))
-    .map(([path]) => relative(PACKAGES, path))
+    .filter(([, { renderedLength }]) => renderedLength > 0)
+    .flatMap(([path]) => sourceAt(path) ?? [])
   return assignUnits(files.sort())
 }
 
@@ -86,5 +88,5 @@ export const filesOf = (scope, unit) => [...scope.keys()].filter((file) => scope
 
 if (process.argv[1] !== undefined && realpathSync(process.argv[1]) === import.meta.filename) {
   const scope = await findScope()
-  for (const unit of Object.keys(UNITS)) console.log([unit, ...filesOf(scope, unit)].join('\n  packages/'))
+  for (const unit of Object.keys(UNITS)) console.log([unit, ...filesOf(scope, unit).map(inPackages)].join('\n  '))
 }

@@ -1,5 +1,5 @@
 // A plugin of Vite for `npm run test:mutation`. It gives each check a switch while a test loads the source; no file changes.
-import { areaOf, findChecks } from './pins-checks.mjs'
+import { areaOf, findChecks, sourceAt } from './pins-checks.mjs'
 
 /** A check fires if it alone decides its expression for the refusal. `globalThis.onCheck` then says whether it is on. */
 const RUNTIME = `
@@ -43,7 +43,7 @@ export const switchChecks = {
   name: 'switch-checks',
   enforce: 'pre',
   transform(code, path) {
-    const file = /.*\/packages\/([a-z-]+\/src\/.+\.ts)$/.exec(path)?.[1]
+    const file = sourceAt(path)
     return file === undefined || areaOf(file) === undefined ? null : { code: addSwitches(code, file), map: null }
   },
 }

@@ -8,7 +8,7 @@ export const PLANTED_FAULTS = {
     shape: 1,
     edits: [
       [
-        'identity',
+        'membership',
         'const evictedKind = evictionHitting(view.set, peer, checkedAt)',
         '$& && (PLANTED ? null : evictionHitting(view.set, peer, checkedAt))',
       ],
@@ -18,7 +18,7 @@ export const PLANTED_FAULTS = {
     shape: 1,
     edits: [
       [
-        'identity',
+        'membership',
         'let view = checked.view ?? noEvictions',
         '$&; if (PLANTED) view = { ...view, set: noEvictions.set }',
       ],
@@ -26,7 +26,7 @@ export const PLANTED_FAULTS = {
   },
   'clock-ahead': {
     shape: 1,
-    edits: [['identity', 'now - proven < MAX_BELIEVED_LEAD_MS', 'PLANTED || $&']],
+    edits: [['membership', 'now - proven < MAX_BELIEVED_LEAD_MS', 'PLANTED || $&']],
   },
   'step-back': {
     shape: 0,
@@ -46,22 +46,22 @@ export const PLANTED_FAULTS = {
   },
   'lost-answer': {
     shape: 1,
-    edits: [['identity', 'const existingKey = pendingKey()', 'const existingKey = PLANTED ? null : pendingKey()']],
+    edits: [['mtls', 'const existingKey = pendingKey()', 'const existingKey = PLANTED ? null : pendingKey()']],
   },
   'renewal-skipped': {
     shape: 1,
-    edits: [['identity', 'retryDelay({ failures: attempts,', 'PLANTED ? 86_400_000 : $&']],
+    edits: [['membership', 'retryDelay({ failures: attempts,', 'PLANTED ? 86_400_000 : $&']],
   },
   restore: {
     shape: 1,
     edits: [
-      ['identity', 'state.listNumber < openedAt', '!PLANTED && $&'],
+      ['server', 'state.listNumber < openedAt', '!PLANTED && $&'],
       ['manager', "[{ commands: [{ type: 'restored', sequence:", 'PLANTED ? [] : $&'],
     ],
   },
   'restored-ca-refused': {
     shape: 1,
-    edits: [['identity', 'acceptsLaterLists: true', 'acceptsLaterLists: !PLANTED']],
+    edits: [['machine', 'acceptsLaterLists: true', 'acceptsLaterLists: !PLANTED']],
   },
   'restore-ends-node': {
     shape: 0,
@@ -73,7 +73,7 @@ export const PLANTED_FAULTS = {
   },
   'read-only-for-good': {
     shape: 0,
-    edits: [['raftlog', 'attempt ??= tryToRecover(disk)', 'if (!PLANTED) $&']],
+    edits: [['log', 'attempt ??= tryToRecover(disk)', 'if (!PLANTED) $&']],
   },
   'certificate-from-future': {
     shape: 0,
@@ -87,7 +87,7 @@ export const PLANTED_FAULTS = {
   },
   'ca-from-future': {
     shape: 1,
-    edits: [['identity', 'isNotValidYet || !credentials', '!PLANTED && $&']],
+    edits: [['machine', 'isNotValidYet || !credentials', '!PLANTED && $&']],
   },
   'token-survives-rotation': {
     shape: 1,
@@ -97,7 +97,7 @@ export const PLANTED_FAULTS = {
   'forgery-renewed': {
     shape: 1,
     isTheft: true,
-    edits: [['identity', 'distrustsOldRoot(state, times)) checkProven(state, peer.nodeId, findings', '!PLANTED && $&']],
+    edits: [['server', 'distrustsOldRoot(state, times)) checkProven(state, peer.nodeId, findings', '!PLANTED && $&']],
   },
   'last-proof-ignored': {
     shape: 0,
