@@ -3,7 +3,7 @@ import { looksLikeSetting } from '@leastwise/contract'
 import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
 import { inspectSecret, secretVersions, validValuesOf } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
-import { touchedSecrets } from '../../secrets/touched-secrets.ts'
+import { touchedSecrets } from '../../state/touched-secrets.ts'
 
 // A shorter value, such as a port or a user name, occurs in texts by chance.
 // Limit: a value that is masked for an operator with fewer rights. Allowed: at least `MIN_MASKED_CHARS` characters.

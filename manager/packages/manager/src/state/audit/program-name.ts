@@ -3,8 +3,8 @@ import { looksLikeSetting } from '@leastwise/contract'
 import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
 import { inspectSecret, secretVersions, validValuesOf } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
-import { touchedSecrets } from '../../secrets/touched-secrets.ts'
 import type { ClusterState } from '../cluster-state.ts'
+import { touchedSecrets } from '../touched-secrets.ts'
 import { reachesZone } from '../zone-contents.ts'
 
 /** A character of a file's name. Any other one may begin an argument, the value of a variable, or a login in a URL. */
