@@ -29,8 +29,6 @@ export function buildTypes(entries) {
     {
       input: entries,
       external: allPackagesBut('@connectrpc/connect'),
-      // The declarations of Connect need the DOM library.
-      resolve: { alias: { '@connectrpc/connect': join(ROOT, 'tools/types/connect.d.ts') } },
       plugins: [
         dts({ cwd: ROOT, dtsOnly: true, sourcemap: false, logger: { ...console, info: () => {} }, ...generator }),
       ],
