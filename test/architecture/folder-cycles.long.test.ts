@@ -6,22 +6,22 @@ import { tempDir } from '../support/temp-dir.ts'
 import { ROOT } from './repository.ts'
 
 const FILES = {
-  'base/src/a/one.ts': "import type { B } from '../b/two.ts'",
-  'base/src/b/one.ts': "await import('../c/two.ts')",
-  'base/src/c/one.ts': "export { a } from '../a/two.ts'",
-  'identity/src/open.ts': "import './inner/one.ts'",
-  'identity/src/inner/one.ts': "import '../errors.ts'",
-  'raftlog/src/index.ts': "export * from './log/one.ts'",
-  'raftlog/src/log/one.ts': "import '../errors.ts'",
-  'secrets/src/one.ts': "import './two.ts'",
-  'tokens/src/one.ts': "// import './node/one.ts'",
-  'tokens/src/node/one.ts': "import '../one.ts'",
+  'packages/base/src/a/one.ts': "import type { B } from '../b/two.ts'",
+  'packages/base/src/b/one.ts': "await import('../c/two.ts')",
+  'packages/base/src/c/one.ts': "export { a } from '../a/two.ts'",
+  'blocks/server/src/open.ts': "import './inner/one.ts'",
+  'blocks/server/src/inner/one.ts': "import '../errors.ts'",
+  'packages/raftlog/src/index.ts': "export * from './log/one.ts'",
+  'packages/raftlog/src/log/one.ts': "import '../errors.ts'",
+  'packages/secrets/src/one.ts': "import './two.ts'",
+  'packages/tokens/src/one.ts': "// import './node/one.ts'",
+  'packages/tokens/src/node/one.ts': "import '../one.ts'",
 }
 
 it('check:imports names each cycle of folders once, and allows the lists of exports', () => {
   const cwd = tempDir()
   for (const [path, text] of Object.entries(FILES)) {
-    const file = join(cwd, 'packages', path)
+    const file = join(cwd, path)
     mkdirSync(dirname(file), { recursive: true })
     writeFileSync(file, text)
   }
@@ -31,12 +31,12 @@ it('check:imports names each cycle of folders once, and allows the lists of expo
   })
   expect(stderr.trimEnd().split('\n')).toEqual([
     'these imports form a cycle of folders:',
+    '  blocks/server/src/inner/one.ts imports ../errors.ts',
+    '  blocks/server/src/open.ts imports ./inner/one.ts',
+    'these imports form a cycle of folders:',
     '  packages/base/src/a/one.ts imports ../b/two.ts',
     '  packages/base/src/b/one.ts imports ../c/two.ts',
     '  packages/base/src/c/one.ts imports ../a/two.ts',
-    'these imports form a cycle of folders:',
-    '  packages/identity/src/inner/one.ts imports ../errors.ts',
-    '  packages/identity/src/open.ts imports ./inner/one.ts',
   ])
   expect(status).toBe(1)
 })

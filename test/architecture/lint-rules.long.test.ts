@@ -45,10 +45,10 @@ const SECRETS_LINK = 'secrets[SECRETS_LINK]'
 const OWN_SYMBOL = "ca[Symbol.for('leastwise.ca.list-watch')]"
 
 it.each([
-  ['any file', 'release-orphans.ts', [HIDDEN_MEMBER, LIST_WATCH, SECRETS_LINK, OWN_SYMBOL]],
-  ['a reader', 'ca-memory.ts', [SECRETS_LINK, OWN_SYMBOL]],
+  ['any file', 'secrets/release-orphans.ts', [HIDDEN_MEMBER, LIST_WATCH, SECRETS_LINK, OWN_SYMBOL]],
+  ['a reader', 'secrets/ca-memory.ts', [SECRETS_LINK, OWN_SYMBOL]],
   ['a writer', 'open-secrets.ts', [HIDDEN_MEMBER, LIST_WATCH, OWN_SYMBOL]],
 ])('the linter keeps the links of other files out of %s', (_, file, refused) => {
   const lines = [HIDDEN_MEMBER, LIST_WATCH, SECRETS_LINK, OWN_SYMBOL, 'memory.isEvicted(nodeId)']
-  expect(refusedLines('links', `blocks/server/src/secrets/${file}`, lines)).toEqual(refused)
+  expect(refusedLines('links', `blocks/server/src/${file}`, lines)).toEqual(refused)
 })

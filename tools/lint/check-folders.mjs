@@ -1,15 +1,16 @@
-// Fails if folders of the four building blocks or of `base` import each other in a cycle. Imports of types and dynamic
-// imports count. dependency-cruiser adds the imports of a folder to those of its parents, so it cannot check this.
+// Fails if the folders of a package of the SDK import each other in a cycle. Imports of types and dynamic imports
+// count. dependency-cruiser adds the imports of a folder to those of its parents, so it cannot check this.
 //
-//   node tools/lint/check-folders.mjs   checks the folder `packages` of the working directory
-import { readFileSync } from 'node:fs'
+//   node tools/lint/check-folders.mjs   checks the folders `packages` and `blocks` of the working directory
+import { globSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import ts from 'typescript'
-import { pathsBelow } from '../portable.mjs'
+import { pathsBelow, withSlashes } from '../portable.mjs'
 
-const PACKAGES = ['base', 'identity', 'raftlog', 'secrets', 'tokens']
+/** The folders of these packages have cycles. */
+const UNCHECKED = ['blocks/trust']
 /** A list of exports names files of all folders, wherever it lies. */
-const EXPORT_LIST = /\/(index|parts|internal)\.ts$/
+const EXPORT_LIST = /\/index\.ts$/
 
 /** For each folder, the other folders that it imports, each with one of those imports as an example. */
 function readFolderImports(root) {
@@ -41,8 +42,8 @@ function findCycle(folderImports, start) {
   return null
 }
 
-for (const name of PACKAGES) {
-  const folderImports = readFolderImports(`packages/${name}/src`)
+for (const root of globSync('{packages,blocks}/*/src', { exclude: UNCHECKED }).map(withSlashes).sort()) {
+  const folderImports = readFolderImports(root)
   for (const folder of folderImports.keys()) {
     const cycle = findCycle(folderImports, folder)
     if (cycle === null) continue

@@ -88,16 +88,16 @@ const LINKS = {
   SECRETS_LINK: { writer: 'server/src/open-secrets.ts', readers: [`${PROTOCOL}/read-secrets-link.ts`] },
   TOKENS_LINK: { writer: 'server/src/open-join-tokens.ts', readers: [`${PROTOCOL}/read-tokens-link.ts`] },
 }
-/** These files define the symbols, or list them as exports. */
-const DEFINES_LINKS = /^base\/src\/node\/(index|block\/(block-links|list-watch))\.ts$/
+/** These files define the symbols. */
+const DEFINES_LINKS = ['storage/src/block/block-links.ts', 'server/src/protocol/list-watch.ts']
 /** These files use `Reflect.get` for an argument of the host, which may have any type. */
 const READS_ARGUMENTS = [`${CA}/ca-root.ts`, `${CA}/read-request.ts`, 'machine/src/identity/identity-servers.ts']
 
 /** Only the writer and the readers of a link name its symbol, and no other file of a block looks for hidden members. */
 const links = {
   create: (context) => {
-    const file = context.filename.replaceAll('\\', '/').split('/packages/').at(-1)
-    if (DEFINES_LINKS.test(file)) return {}
+    const file = /[^/]+\/src\/(?!.*\/src\/).*/.exec(context.filename.replaceAll('\\', '/'))[0]
+    if (DEFINES_LINKS.includes(file)) return {}
     const isReader = Object.values(LINKS).some(({ readers }) => readers.includes(file))
     return {
       Identifier(node) {
