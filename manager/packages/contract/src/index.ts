@@ -174,7 +174,6 @@ export {
   removeOperator,
 } from './operations/operators.ts'
 export {
-  type PublicationAnswer,
   type PublicationSource,
   readPublication,
   storePublication,
