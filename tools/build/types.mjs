@@ -16,6 +16,16 @@ function loadOtherEntryPoints({ isEntry, fileName }, entries) {
     .join('\n')
 }
 
+/** The declarations of Connect need the DOM library, so the package has a few of its own. */
+const ownTypesOfConnect = {
+  name: 'own-types-of-connect',
+  resolveId: {
+    order: 'pre',
+    filter: { id: /^@connectrpc\/connect$/ },
+    handler: () => join(ROOT, 'tools/types/connect.d.ts'),
+  },
+}
+
 export function buildTypes(entries) {
   // The manager's sources do not state the type of each export, so they need the whole compiler.
   const generator = Object.values(entries).some((source) => source.startsWith('./manager/'))
@@ -30,6 +40,7 @@ export function buildTypes(entries) {
       input: entries,
       external: allPackagesBut('@connectrpc/connect'),
       plugins: [
+        ownTypesOfConnect,
         dts({ cwd: ROOT, dtsOnly: true, sourcemap: false, logger: { ...console, info: () => {} }, ...generator }),
       ],
     },
