@@ -3,12 +3,13 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { filesOf, findScope, UNITS } from '../mutation/audit-scope.mjs'
 import { findChecks } from '../mutation/pins-checks.mjs'
+import { inPackages } from '../packages.mjs'
 import { root, writePage } from './page.mjs'
 
 const TABLE = /(<!-- npm run generate: scope -->\n\n\|.*\n\|.*\n)(?:\|.*\n)*/
 
 function measure(file) {
-  const code = readFileSync(join(root, 'packages', file), 'utf8')
+  const code = readFileSync(join(root, inPackages(file)), 'utf8')
   return { lines: code.split('\n').length - 1, checks: findChecks(code, file).length }
 }
 
