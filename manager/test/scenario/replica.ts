@@ -16,9 +16,9 @@ import {
   membership,
 } from 'leastwise/identity/parts'
 import { type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from 'leastwise/tokens/parts'
-import { evictionBookEvents } from '../../blocks/membership/src/eviction/eviction-book.ts'
-import { membershipEvents } from '../../blocks/membership/src/membership/membership.ts'
-import { authorityEvents } from '../../blocks/membership/src/rotation/authority-state.ts'
+import { evictionBookEvents } from '../../../blocks/membership/src/eviction/eviction-book.ts'
+import { membershipEvents } from '../../../blocks/membership/src/membership/membership.ts'
+import { authorityEvents } from '../../../blocks/membership/src/rotation/authority-state.ts'
 
 /** Everything durable of the cluster. */
 export interface ClusterState {

@@ -2,7 +2,7 @@ import { openSigner, systemRandom, systemVerifier } from 'leastwise/identity/nod
 import { parseCertificate, type StragglerPolicy } from 'leastwise/identity/parts'
 import { createRoot } from 'leastwise/identity/x509'
 import type { JoinToken } from 'leastwise/tokens'
-import { crossSignRoot } from '../../blocks/external/src/ca/cross-sign.ts'
+import { crossSignRoot } from '../../../blocks/external/src/ca/cross-sign.ts'
 import { join, mintToken } from './joining.ts'
 import { crash, drive, pushBundle, TICK_MS } from './leading.ts'
 import { ANSWERED_MS, RECONNECT_MS, resume, stop } from './nodes.ts'

@@ -6,12 +6,12 @@ import {
   renewalDelay,
   verifyPeerSync,
 } from 'leastwise/identity/parts'
-import { mayRenew } from '../../blocks/membership/src/membership/member-authorizer.ts'
-import { nodeOf } from '../../blocks/membership/src/membership/membership-state.ts'
-import { rotationRootsOf, trustBundleOf } from '../../blocks/membership/src/rotation/bundles.ts'
-import { observePresented } from '../../manager/packages/swarm/src/phased-rotation/observe.ts'
-import { retryDelay } from '../../packages/identity/src/renewal/renewal-schedule.ts'
-import { testNodeId } from '../support/test-authority.ts'
+import { mayRenew } from '../../../blocks/membership/src/membership/member-authorizer.ts'
+import { nodeOf } from '../../../blocks/membership/src/membership/membership-state.ts'
+import { rotationRootsOf, trustBundleOf } from '../../../blocks/membership/src/rotation/bundles.ts'
+import { retryDelay } from '../../../packages/identity/src/renewal/renewal-schedule.ts'
+import { testNodeId } from '../../../test/support/test-authority.ts'
+import { observePresented } from '../../packages/swarm/src/phased-rotation/observe.ts'
 import { fetchList } from './evicting.ts'
 import type { Issued } from './issuer.ts'
 import type { Cause } from './load-curve.ts'

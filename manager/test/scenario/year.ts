@@ -1,6 +1,6 @@
 import type { Role } from 'leastwise/identity/parts'
 import type { JoinToken } from 'leastwise/tokens'
-import { member } from '../../blocks/membership/src/membership/member-authorizer.ts'
+import { member } from '../../../blocks/membership/src/membership/member-authorizer.ts'
 import { evictByHand, judged, LIST_SPACING_MS, prolong, push } from './evicting.ts'
 import { found } from './founding.ts'
 import { join, mintToken } from './joining.ts'

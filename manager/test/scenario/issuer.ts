@@ -9,8 +9,8 @@ import {
   openAuthority,
   type SyncSignatureVerifier,
 } from 'leastwise/identity/parts'
-import { issuingPartsOf } from '../../blocks/membership/src/rotation/bundles.ts'
-import { seededRandom } from '../support/seeded-random.ts'
+import { issuingPartsOf } from '../../../blocks/membership/src/rotation/bundles.ts'
+import { seededRandom } from '../../../test/support/seeded-random.ts'
 import type { Requests } from './requests.ts'
 import { standInSigner } from './stand-in.ts'
 

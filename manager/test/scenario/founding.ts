@@ -1,7 +1,7 @@
 import { systemRandom } from 'leastwise/identity/node'
 import { createSchedule, DEFAULT_LIFETIME_MS, verifyPeerSync } from 'leastwise/identity/parts'
 import { createRoot } from 'leastwise/identity/x509'
-import { testClusterId } from '../support/test-authority.ts'
+import { testClusterId } from '../../../test/support/test-authority.ts'
 import { drawsFrom } from './draws.ts'
 import { createEventQueue } from './event-queue.ts'
 import { createIssuer } from './issuer.ts'

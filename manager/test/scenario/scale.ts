@@ -1,5 +1,5 @@
 import type { RotationPolicy } from 'leastwise/identity/parts'
-import { DEFAULT_ROTATION_POLICY } from '../../blocks/membership/src/rotation/policy.ts'
+import { DEFAULT_ROTATION_POLICY } from '../../../blocks/membership/src/rotation/policy.ts'
 import { DAY_MS, HOUR_MS } from './sim.ts'
 
 export const START: number = Date.UTC(2027, 0, 1)

@@ -10,9 +10,9 @@ import {
   trustDigestOf,
   verifyTrustBundle,
 } from 'leastwise/tokens/parts'
-import { joinBundleAt, joinBundlesOf } from '../../blocks/membership/src/rotation/bundles.ts'
-import { createTokenSecret } from '../../packages/tokens/src/token-secret.ts'
-import { formatJoinToken } from '../packages/tokens/format-join-token.ts'
+import { joinBundleAt, joinBundlesOf } from '../../../blocks/membership/src/rotation/bundles.ts'
+import { createTokenSecret } from '../../../packages/tokens/src/token-secret.ts'
+import { formatJoinToken } from '../../../test/packages/tokens/format-join-token.ts'
 import { ask, newNode } from './nodes.ts'
 import { NODES_PER_TOKEN } from './requests.ts'
 import { later, SECOND_MS, type Sim, type SimNode } from './sim.ts'

@@ -8,9 +8,9 @@ import {
   type PeerIdentity,
   signEvictionList,
 } from 'leastwise/identity/parts'
-import { withEvictionList } from '../../blocks/membership/src/eviction/eviction-view.ts'
-import { mayRenew, member } from '../../blocks/membership/src/membership/member-authorizer.ts'
-import { verifyEvictionList } from '../blocks/membership/support/verify-eviction-list.ts'
+import { withEvictionList } from '../../../blocks/membership/src/eviction/eviction-view.ts'
+import { mayRenew, member } from '../../../blocks/membership/src/membership/member-authorizer.ts'
+import { verifyEvictionList } from '../../../test/blocks/membership/support/verify-eviction-list.ts'
 import type { Change, Order } from './replica.ts'
 import { codeOf, DAY_MS, later, SECOND_MS, type Sim, type SimNode } from './sim.ts'
 import type { BundleKind } from './trust-law.ts'

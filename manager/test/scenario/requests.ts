@@ -1,7 +1,7 @@
 import { type Csr, createCsr, type Signer, verifyCsr } from 'leastwise/identity'
 import { createNodeKey, systemVerifier } from 'leastwise/identity/node'
 import { systemDigest } from 'leastwise/tokens/node'
-import { hashPublicKey } from '../../packages/tokens/src/token-hash.ts'
+import { hashPublicKey } from '../../../packages/tokens/src/token-hash.ts'
 
 /** A key with its request. */
 export interface Request {
