@@ -78,7 +78,7 @@ export const evictionTargets: Targets = {
     })
     const afterFull = lists.withPart(lists.noParts, full, describe(full, rest), digest)
     return {
-      files: /^identity\/src\/eviction\/(view-codec|list-parts|eviction-codec)/,
+      files: /^membership\/src\/eviction\/(view-codec|list-parts|eviction-codec)/,
       inputs: 6000,
       ...anyFormat(
         storedView(evictions),

@@ -8,8 +8,7 @@ export const secretTargets: Targets = {
   assignments: () => {
     const { answer } = JSON.parse(readVector('secrets/open-secrets.json').toString()) as { answer: string }
     return {
-      files:
-        /^secrets\/src\/(node\/protocol\/answer|wire\/codecs|assignments\/assignment-set|hold\/(?!task-fingerprint))/,
+      files: /^secrets\/src\/(wire\/answer|wire\/codecs|assignments\/assignment-set|hold\/(?!task-fingerprint))/,
       seeds: [answer, encodeAnswer('node-1', { tag: null, evictions: 'AA' })],
       inputs: 8000,
       run: (input) => {

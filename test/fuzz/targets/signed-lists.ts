@@ -33,7 +33,7 @@ export const signedListTargets: Targets = {
       view: noEvictions,
     }
     return {
-      files: /^identity\/src\/eviction\/(list-codec|list-parts|eviction-codec|signed-list)/,
+      files: /^membership\/src\/eviction\/(list-codec|list-parts|eviction-codec|signed-list)/,
       seeds: lists,
       inputs: 3000,
       run: async (input) => {

@@ -86,7 +86,7 @@ function signedCose(): { readonly envelope: Buffer; readonly signed: readonly Bu
 
 export const trustTargets: Targets = {
   json: () => ({
-    files: /strict-json|spiffe\/bundle|^trust\/src\/json\/(read|canonical)-json/,
+    files: /strict-json|federation\/bundle|^trust\/src\/json\/(read|canonical)-json/,
     seeds: [
       '{"a":[1,-2,{"b":null}],"signed":{"x":"y\\n\\u00fc\\ud83d\\ude00","z":[true,false]},"ü":""}',
       '{"signed":{"a":1,"b":{"c":"d"}}}',
