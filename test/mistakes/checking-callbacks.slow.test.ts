@@ -19,8 +19,6 @@ import { signRecovery, verifyRecovery } from '../../blocks/membership/src/recove
 import { importAuthority } from '../../blocks/membership/src/rotation/import-authority.ts'
 import { secureContextOptions } from '../../blocks/mtls/src/tls/tls-options.ts'
 import { verifySvidSync } from '../../blocks/mtls/src/tls/verify-svid.ts'
-import { observePeer } from '../../manager/packages/swarm/src/node/phased-rotation/observe-peer.ts'
-import { observePresented } from '../../manager/packages/swarm/src/phased-rotation/observe.ts'
 import { verifyPathSync } from '../../packages/identity/src/verifying/verify-path.ts'
 import { goodAnswer, URL_1 } from '../blocks/external/support/external-support.ts'
 import { verifyEvictionList } from '../blocks/membership/support/verify-eviction-list.ts'
@@ -218,8 +216,6 @@ const VERIFIERS: Record<string, Run<identity.SyncSignatureVerifier>> = {
     const authority = identity.openExternalAuthority({ roots, verifier, urls: [URL_1], http })
     return await authority.issue(csr, grant, { now, signal })
   },
-  observePresented: (verifier) => observePresented(worker.chain, { ...trust, verifier }),
-  observePeer: async (verifier) => observePeer(await openConnection(), { ...trust, verifier }),
   selfSignedRoot: async (verifier) => await identity.selfSignedRoot(rootKey, { ...ports, verifier }),
   openAuthority: async (verifier) =>
     await identity.openAuthority({ certificate: root, signer: rootKey }, { ...ports, verifier }),

@@ -1,5 +1,6 @@
-import { type FileOwner, Secret, type SecretFile, type SecretMount } from 'leastwise/secrets/parts'
+import { Secret, type SecretMount } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
+import { type FileOwner, type SecretFile } from '../../packages/secrets/src/ports.ts'
 
 /** A file, as the suite inspects it. */
 export interface SeenFile {

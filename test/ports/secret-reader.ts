@@ -1,5 +1,5 @@
-import type { SecretReader } from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
+import type { SecretReader } from '../../packages/secrets/src/ports.ts'
 
 /** The setup of a reader under test. It holds exactly one granted value. */
 export interface ReaderUnderTest {

@@ -17,7 +17,7 @@ function copyExample(files: Readonly<Record<string, string | Uint8Array>> = {}) 
   for (const [name, text] of filesOf('examples/production')) writeFileSync(join(cwd, name), text)
   for (const [name, content] of Object.entries(files)) writeFileSync(join(cwd, name), content)
   mkdirSync(join(cwd, 'node_modules'))
-  symlinkSync(resolve(import.meta.dirname, '../../node_modules/@leastwise'), join(cwd, 'node_modules/@leastwise'))
+  symlinkSync(resolve(import.meta.dirname, '../..'), join(cwd, 'node_modules/leastwise'))
   const node = (...args: string[]) => {
     const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd, env, encoding: 'utf8' })
     return { status, stdout: stdout.trim(), stderr }

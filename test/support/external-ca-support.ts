@@ -24,7 +24,6 @@ import {
   type Role,
 } from 'leastwise/identity/parts'
 import { OPERATOR_PROFILE } from '../../blocks/external/src/ca/external-authority.ts'
-import { altNames, ipName } from '../blocks/external/support/external-support.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -35,6 +34,7 @@ import {
   keyUsage,
   SERVER,
 } from '../packages/identity/support/forge.ts'
+import { altNames, ipName } from '../packages/identity/support/forged-names.ts'
 import { type TestCluster, testCluster } from './test-authority.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,14 +1,5 @@
 import {
-  createNodeKey,
-  exportPrivateKey,
-  openSigner,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-} from 'leastwise/identity/node'
-import {
   type Authority,
-  allowShortLifetime,
   type Certificate,
   type ClusterId,
   type Csr,
@@ -20,8 +11,12 @@ import {
   parseClusterId,
   parseNodeId,
   type Role,
-} from 'leastwise/identity/parts'
+} from 'leastwise/identity'
 import { createRoot } from 'leastwise/identity/x509'
+import { systemDigest, systemRandom } from '../../packages/base/src/node/crypto.ts'
+import { allowShortLifetime } from '../../packages/identity/src/issuing/grant.ts'
+import { openSigner } from '../../packages/identity/src/node/given-key.ts'
+import { createNodeKey, exportPrivateKey, systemVerifier } from '../../packages/identity/src/node/signer.ts'
 
 /** A node of a {@link TestCluster}, with everything that it would hold. */
 export interface TestNode {

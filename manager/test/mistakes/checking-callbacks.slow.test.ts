@@ -6,19 +6,23 @@ import { createServer as createTlsServer } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
 import { createConsole } from 'leastwise/console'
 import { peerOf, serverContextOptions, systemClock } from 'leastwise/identity/node/parts'
+import type { SyncSignatureVerifier } from 'leastwise/identity/parts'
 import { createSessionRegistry, createSwarmRoutes } from 'leastwise/swarm'
 import * as swarm from 'leastwise/swarm/node'
 import * as undici from 'undici'
 import { onTestFinished } from 'vitest'
 import { describeCheckingCallbacks } from '../../../test/mistakes/support/checking-callbacks.ts'
-import { random, root, manager as serving, trust, worker } from '../../../test/mistakes/support/cluster.ts'
+import { random, root, manager as serving, trust, verifier, worker } from '../../../test/mistakes/support/cluster.ts'
 import { createEcho } from '../../../test/mistakes/support/echo.ts'
 import { isAnswered } from '../../../test/mistakes/support/grpc-calls.ts'
 import { pass } from '../../../test/mistakes/support/mistakes.ts'
 import { isServed, listen, respond } from '../../../test/mistakes/support/network.ts'
 import { checkAccess, isAuthorized } from '../../packages/swarm/src/access.ts'
+import { observePeer } from '../../packages/swarm/src/node/phased-rotation/observe-peer.ts'
 import { createLocalSwarmServer } from '../../packages/swarm/src/node/server/local-server.ts'
+import { observePresented } from '../../packages/swarm/src/phased-rotation/observe.ts'
 import { openAgents } from './support/agents.ts'
+import { openConnection } from './support/connections.ts'
 
 const { manager, web, shop } = await openAgents()
 const WEB = { zone: 'web' }
@@ -54,6 +58,8 @@ async function callLocalSwarm(checks: Partial<swarm.SwarmServerOptions>): Promis
   using link = createLocalSwarmServer('local', swarmOptions(checks)).openLink(asWorker)
   return await link.ca.getRootCACertificate({})
 }
+
+type Verify = SyncSignatureVerifier['verify']
 
 const admits = (): boolean => true
 
@@ -113,4 +119,12 @@ describeCheckingCallbacks({
     run: async (identify) => await callLocalSwarm({ identify }),
   },
   'authorize of openManagerLink': { accepts: admits, run: async (authorize) => await callSwarm({}, { authorize }) },
+  'the verifier of observePresented': {
+    accepts: verifier.verify,
+    run: (verify: Verify) => observePresented(worker.chain, { ...trust, verifier: { verify } }),
+  },
+  'the verifier of observePeer': {
+    accepts: verifier.verify,
+    run: async (verify: Verify) => observePeer(await openConnection(), { ...trust, verifier: { verify } }),
+  },
 })

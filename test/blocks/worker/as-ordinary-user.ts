@@ -6,16 +6,13 @@ import { tempDir } from '../../support/temp-dir.ts'
 
 const NOBODY = 65534
 
-/** A copy of the built package, with its dependencies, that any user may read. */
+/** Returns a copy of the built package that any user may read. A module in that folder can import `leastwise/secrets`. */
 export function compiled(): string {
   const out = tempDir()
   const copy = (from: string, to: string): void => {
     cpSync(fileURLToPath(new URL(`../../../${from}`, import.meta.url)), to, { recursive: true, dereference: true })
   }
-  copy('packages/secrets/dist', out)
-  for (const part of ['dist', 'package.json'])
-    copy(`packages/base/${part}`, join(out, 'node_modules/@leastwise/base', part))
-  writeFileSync(join(out, 'package.json'), JSON.stringify({ type: 'module' }))
+  for (const part of ['dist', 'package.json']) copy(part, join(out, part))
   chmodSync(out, 0o755)
   return out
 }
@@ -34,7 +31,10 @@ export const canDropUser = (): boolean =>
 export function asOrdinaryUser(script: string): unknown {
   const out = compiled()
   const main = join(out, 'main.js')
-  writeFileSync(main, `import * as core from './index.js'\nimport * as edge from './node/internal.js'\n${script}`)
+  writeFileSync(
+    main,
+    `import * as core from 'leastwise/secrets'\nimport * as edge from 'leastwise/secrets/node/parts'\n${script}`,
+  )
   const run = spawnSync(
     'setpriv',
     [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups', process.execPath, main],

@@ -49,7 +49,6 @@ pure('options for TLS', ({ identity }) => {
   identity.serverContextOptions(manager.tls)
   identity.clientContextOptions(worker.tls, 'swarm-manager', { clusterId }, ['h2'])
   identity.anonymousContextOptions([root.der], 'swarm-ca', { clusterId }, ['h2'])
-  identity.isExposedConnection(host)
 })
 
 entry(
@@ -61,7 +60,6 @@ entry(
       expect(peer.role).toBe('worker')
       Object.assign(peer, { role: 'manager' })
       identity.svidOf(socket, { domains, now })
-      identity.observePeer(socket, trust)
     }
     roots.shift()
     await fails(() => identity.peerOf(socket, { ...trust, roots }))
@@ -148,14 +146,6 @@ entry('servers and clients that follow renewals', async ({ identity, canary, log
   hot.connections()
   await hot.drain({ clock: systemClock, deadlineMs: 0, signal })
   log('servers', [https, http2])
-  await identity.learnBridges({
-    ...trust,
-    host,
-    port: atHttp2,
-    servername: 'swarm-manager',
-    trustBundle: root.pem,
-    signal,
-  })
   for (const one of [agent, client]) one.close()
 })
 
@@ -180,11 +170,4 @@ entry('gRPC that follows renewals', async ({ identity, log }) => {
     await askEcho(raw(channel))
     channel.close()
   }
-})
-
-entry('a guarded address', async ({ identity }) => {
-  const server = createServer()
-  await identity.guardAddress({ host, port: 0 })
-  await identity.guardedListen(server, { host, port: 0 })
-  server.close()
 })

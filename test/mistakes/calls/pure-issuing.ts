@@ -36,7 +36,6 @@ pure(
     identity.parseClusterId(clusterId)
     identity.parseNodeId(grant.nodeId)
     identity.parseZone('web')
-    identity.isClosedAddress(identity.classifyAddress('127.0.0.1')!)
     identity.encodeEcdsaSignature(new Uint8Array(64).fill(7))
     return parsed
   },

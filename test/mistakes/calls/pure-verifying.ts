@@ -31,7 +31,6 @@ pure('verifying', async ({ identity, together, runsAs, fails }) => {
   await fails(async () => await identity.verifyTrustBundleRoots({ roots: [root, crossSigned] } as never, trust))
   identity.allOf(identity.allowRoles('worker'), identity.inCluster(clusterId))(peer)
   identity.managerOfIntermediate(chain[1]!)
-  identity.selfIssuedBridges(chain, trust)
 })
 
 pure(

@@ -154,10 +154,7 @@ entry('programs', async ({ secrets }) => {
   const task = await secrets.startTask(secrets.planIsolation(capabilities, { ...request, ...how }), {
     stdio: ['ignore', 'ignore', 'ignore'],
   })
-  const program = await secrets.startProgram(['/bin/sleep', '60'], { env: { PIN: SECRET }, graceMs: 0 })
-  for (const running of [task, program]) {
-    running.signal('SIGKILL')
-    await running.exited
-  }
+  task.signal('SIGKILL')
+  await task.exited
   await release()
 })

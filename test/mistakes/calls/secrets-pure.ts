@@ -51,7 +51,7 @@ pure(
       secrets.listSecrets(state)
     }
     for (const query of [secrets.inspectSecret, secrets.secretVersions, secrets.validValuesOf]) query(state, 's1')
-    for (const query of [secrets.changedSecrets, secrets.touchedSecrets]) query(initial, state)
+    secrets.changedSecrets(initial, state)
     secrets.checkPlace(secrets.checkReach(secrets.reachOf(secrets.secretByName(state, 'db')!)), {
       zone: 'web',
       service: 'shop',
@@ -113,19 +113,6 @@ pure(
     return [found, await secrets.withdraw(mount, 't2'), await secrets.withdraw(mount, 't1')]
   },
   { names: { 'memoryMount.place 2': 'once' } },
-)
-
-pure(
-  'templates',
-  async ({ secrets }) => {
-    const template = await secrets.parseTemplate('{{ pin }}{{ other }}', 'none')
-    secrets.renderTemplate(template, new Map(secrets.filesOf(template).map((file) => [file, new Secret(SECRET)])))
-    const files = { references: [...references, { ...references[0]!, target: 'other' }], reader }
-    const made = secrets.withTemplates(files, secrets.readTemplates(JSON.stringify({ both: template })))
-    for (const { secretId } of made.references) (await made.reader.read(secretId, { signal }))[Symbol.dispose]()
-    return isRight(await made.reader.read('s1', { signal }))
-  },
-  { names: { 'renderTemplate 0.as': 'literal' } },
 )
 
 pure(

@@ -5,14 +5,15 @@ import { isCallable, isObject } from './values.ts'
 
 type Exports = Record<string, { readonly '@leastwise/source'?: string }>
 
+const ROOT = join(import.meta.dirname, '../../..')
+
 /** Reads the entry points from `package.json`, so that a new one cannot be forgotten. */
 async function exportsOf(name: string): Promise<[string, unknown][]> {
-  const directory = join(import.meta.dirname, '../../../packages', name)
-  const { exports } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as { exports: Exports }
+  const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { exports: Exports }
   const found: [string, unknown][] = []
   for (const [point, { '@leastwise/source': source }] of Object.entries(exports))
-    if (source !== undefined && !point.endsWith('/internal'))
-      found.push(...Object.entries((await import(join(directory, source))) as object))
+    if (source !== undefined && point.split('/')[1] === name)
+      found.push(...Object.entries((await import(join(ROOT, source))) as object))
   return found
 }
 

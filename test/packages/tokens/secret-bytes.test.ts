@@ -1,6 +1,5 @@
 import { inspect } from 'node:util'
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
-import * as strict from '@leastwise/tokens/internal'
 import { createJoinToken } from '@leastwise/tokens/join-token.ts'
 import { hashTokenSecret } from '@leastwise/tokens/token-hash.ts'
 import { trustDigestOf } from '@leastwise/tokens/trust-digest.ts'
@@ -15,6 +14,8 @@ import {
   UnlockKey,
 } from 'leastwise/tokens'
 import { describe, expect, it } from 'vitest'
+import { parseJoinToken as parseJoinTokenStrictly } from '../../../packages/tokens/src/join-token.ts'
+import { parseUnlockKey as parseUnlockKeyStrictly } from '../../../packages/tokens/src/unlock-key.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { thrownBy } from '../../support/thrown-by.ts'
 import { toHex } from './vectors.ts'
@@ -118,8 +119,8 @@ describe('the code that handles a secret', () => {
     ]
     const keys = [`${key}=`, key.slice(0, -1), `${key.slice(0, -1)}/`, key.toLowerCase()]
     const refusals = [
-      ...inputs.flatMap((text) => [() => strict.parseJoinToken(text), () => parseJoinToken(`${text.trim()}00`)]),
-      ...keys.flatMap((text) => [() => strict.parseUnlockKey(text), () => parseUnlockKey(`${text.slice(0, 45)}\n`)]),
+      ...inputs.flatMap((text) => [() => parseJoinTokenStrictly(text), () => parseJoinToken(`${text.trim()}00`)]),
+      ...keys.flatMap((text) => [() => parseUnlockKeyStrictly(text), () => parseUnlockKey(`${text.slice(0, 45)}\n`)]),
     ]
     for (const refuse of refusals) {
       const error = thrownBy(refuse)

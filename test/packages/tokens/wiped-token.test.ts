@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest'
-import { createJoinToken, parseJoinToken } from '../../../blocks/entries/src/tokens-parts.ts'
+import { parseJoinToken } from '../../../packages/tokens/src/index.ts'
+import { createJoinToken } from '../../../packages/tokens/src/join-token.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 
 const decoded = vi.hoisted((): Uint8Array[] => [])

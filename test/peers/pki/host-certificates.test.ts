@@ -14,7 +14,7 @@ import {
   systemPorts,
 } from 'leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { BINDS_NAMES, forgedCa } from '../../blocks/external/support/forged-ca.ts'
+import { BINDS_NAMES, forgedCa } from '../../packages/identity/support/forged-ca.ts'
 import {
   HOST,
   type HostPair,

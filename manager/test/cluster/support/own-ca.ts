@@ -1,5 +1,5 @@
 import { exportPrivateKey } from 'leastwise/identity/node/parts'
-import { type Flaw, forgedCa } from '../../../../test/blocks/external/support/forged-ca.ts'
+import { type Flaw, forgedCa } from '../../../../test/packages/identity/support/forged-ca.ts'
 
 const DAY_MS = 86_400_000
 

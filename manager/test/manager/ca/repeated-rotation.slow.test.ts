@@ -1,6 +1,6 @@
 import { exportPrivateKey } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { forgedCa } from '../../../../test/blocks/external/support/forged-ca.ts'
+import { forgedCa } from '../../../../test/packages/identity/support/forged-ca.ts'
 import { basicConstraints } from '../../../../test/packages/identity/support/forge.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { testStore } from '../../../../test/support/test-store.ts'

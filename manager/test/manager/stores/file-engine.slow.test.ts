@@ -16,7 +16,7 @@ import { createBackup, type LogFiles, RaftLogError, type SealedLog, unlockKeyWra
 import { describe, expect, it } from 'vitest'
 import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
 import { decodeKeyring, encodeKeyring, openKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
-import { wrapKeyring } from '../../../../test/blocks/log/support/stored-forms.ts'
+import { wrapKeyring } from '../../../../test/packages/raftlog/support/stored-forms.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { createManagerKeys } from '../../../packages/manager/src/keys/manager-keys.ts'

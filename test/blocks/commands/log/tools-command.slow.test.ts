@@ -14,7 +14,7 @@ import { utf8 } from '../../log/support/log-support.ts'
 import { flipped, frameOffsets } from './tools-support.ts'
 
 const BIN = resolve(import.meta.dirname, '../../../../blocks/commands/bin/log.js')
-const BUILT = resolve(import.meta.dirname, '../../../../packages/raftlog/dist/node/extras/repair/log-command.js')
+const BUILT = resolve(import.meta.dirname, '../../../../dist/commands/log.js')
 const FIRST = `${'1'.padStart(20, '0')}.log`
 const MARK = 'MARKED-CONTENT'
 const KEY = Uint8Array.from({ length: 32 }, (_, at) => 0x30 + at)

@@ -12,7 +12,7 @@ import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
 const BIN = resolve(import.meta.dirname, '../../../../blocks/commands/bin/scan-leaks.js')
-const BUILT = new URL('../../../../packages/tokens/dist/node/extras/leak-scanner/leak-command.js', import.meta.url).href
+const BUILT = new URL('../../../../dist/commands/scan-leaks.js', import.meta.url).href
 const isRoot = process.getuid?.() === 0
 const HINT = '(trust digest 5891b5b5…)'
 const signal = new AbortController().signal

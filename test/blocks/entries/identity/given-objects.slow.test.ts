@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs'
 import type { DetailedPeerCertificate } from 'node:tls'
-import * as fc from 'fast-check'
 import { createNodeKey, memoryStore, openCa, systemPorts } from 'leastwise/identity/node'
 import * as identity from 'leastwise/identity/parts'
 import { toPkcs10 } from 'leastwise/identity/x509'
@@ -16,16 +15,12 @@ import { signRecovery, verifyRecovery } from '../../../../blocks/membership/src/
 import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
 import { presentedChain } from '../../../../blocks/mtls/src/tls/peer-of.ts'
 import { verifySvidSync } from '../../../../blocks/mtls/src/tls/verify-svid.ts'
-import { observePresented } from '../../../../manager/packages/swarm/src/phased-rotation/observe.ts'
-import { selfIssuedBridges } from '../../../../manager/packages/swarm/src/phased-rotation/self-issued-bridges.ts'
 import { CLIENT_AUTH } from '../../../../packages/identity/src/certificate/extensions.ts'
 import { formatSpiffeBundle } from '../../../../packages/identity/src/federation/bundle.ts'
 import { verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
 import { verifyEvictionList } from '../../membership/support/verify-eviction-list.ts'
+import { allFieldsOf, type Call, testCall, testOwnCall } from './object-copies.ts'
 import { callsWithObjects } from './object-parameters.ts'
-
-type Call<Given> = (given: Given) => unknown
-type Fields = Record<string, unknown>
 
 const now = Date.now()
 const HOUR_MS = 3_600_000
@@ -102,8 +97,6 @@ const CERTIFICATE_CALLS: Record<string, readonly [identity.Certificate, Call<ide
   verifyPath: [leaf, (given) => identity.verifyPath([given], { ...ports, roots: [root], purposes })],
   verifySvid: [leaf, (given) => identity.verifySvid([given], { ...ports, domains: { rootsOf: () => [root] } })],
   verifyOperator: [operator, (given) => identity.verifyOperator([given], trust)],
-  observePresented: [leaf, (given) => observePresented([given], trust)],
-  selfIssuedBridges: [crossSigned, (given) => selfIssuedBridges([leaf, given], trust)],
   verifyIssued: [leaf, (given) => verifyIssued(given, { ...trust, csr, grant })],
   'verifyIssued for an intermediate': [
     intermediate,
@@ -147,58 +140,6 @@ it('tests or exempts each exported call that takes a request or a certificate', 
   const calls = callsWithObjects()
   expect(calls.filter((name) => !tested.includes(name))).toEqual(exempt.toSorted())
 })
-
-/** A copy with the values of the getters too, so a new field of a parser is tested by itself. */
-function allFieldsOf(parsed: object): Fields {
-  const names = [...Object.keys(parsed), ...Object.getOwnPropertyNames(Object.getPrototypeOf(parsed))]
-  const fields = names.filter((name) => name !== 'constructor').map((name) => [name, (parsed as Fields)[name]])
-  return structuredClone(Object.fromEntries(fields) as Fields)
-}
-
-/** Changes one place of the value, which `at` chooses. */
-function changed(value: unknown, at: number): unknown {
-  if (value instanceof Uint8Array)
-    return at % 2 === 0
-      ? value.map((byte, index) => byte ^ Number(index === at % value.length))
-      : Uint8Array.of(...value, ...value)
-  if (Array.isArray(value))
-    return value.length === 0 || at % 2 === 0
-      ? [...(value as unknown[]), 'more']
-      : value.with(at % value.length, changed(value[at % value.length], at >> 1))
-  if (typeof value === 'string') return value.startsWith('-----') ? value.replace('\nM', '\nN') : `${value}x`
-  if (typeof value === 'number') return value + 1 + at
-  if (typeof value !== 'object' || value === null) return value !== true
-  const names = Object.keys(value)
-  const name = names[at % names.length] ?? ''
-  return { ...value, [name]: changed((value as Fields)[name], at >> 1) }
-}
-
-function testCall<Given extends object>(parsed: Given, call: Call<Given>, code: string): void {
-  const run = async (given: unknown) => await call(given as Given)
-  const fields = allFieldsOf(parsed)
-
-  it('gives the same result for each true copy', async () => {
-    const expected = await run(parsed)
-    for (const copy of [structuredClone(parsed), { ...parsed }, fields]) expect(await run(copy)).toEqual(expected)
-  })
-
-  it('refuses a copy with one changed field, also an inherited one', async () => {
-    const { der, ...derived } = fields
-    const refusesEach = async (at: number, isInherited: boolean) => {
-      for (const [name, value] of Object.entries(derived)) {
-        const change = { [name]: changed(value, at) }
-        const forged = isInherited ? Object.assign(Object.create(change) as object, { der }) : { ...fields, ...change }
-        await expect(run(forged), name).rejects.toThrowCode(code)
-      }
-    }
-    await fc.assert(fc.property(fc.nat(4095), fc.boolean(), refusesEach), { numRuns: 4 })
-  })
-
-  it('refuses a copy without its bytes', async () => {
-    await expect(run({ ...fields, der: undefined })).rejects.toThrow(TypeError)
-    await expect(run(JSON.parse(JSON.stringify(parsed)))).rejects.toThrow(TypeError)
-  })
-}
 
 describe.each(Object.entries(REQUEST_CALLS))('%s with a request as an object', (name, call) => {
   testCall(csr, call, 'CSR_SIGNATURE_INVALID')
@@ -265,8 +206,6 @@ const OWN_CERTIFICATE_CALLS: typeof CERTIFICATE_CALLS = {
     (given) => presentedChain({ raw: Buffer.from(lower.der) } as DetailedPeerCertificate, () => [given]),
   ],
   verifyOperator: [root, (given) => identity.verifyOperator([operator], trustWith(given))],
-  observePresented: [root, (given) => observePresented([leaf], trustWith(given))],
-  selfIssuedBridges: [root, (given) => selfIssuedBridges([leaf, crossSigned], trustWith(given))],
   verifyIssued: [root, (given) => verifyIssued(leaf, { ...trustWith(given), csr, grant })],
   verifyCrossSigned: [root, (given) => verifyCrossSigned(crossSigned, { ...trustWith(given), root: nextRoot })],
   'verifyCrossSigned for the new root': [
@@ -294,17 +233,7 @@ const OWN_CERTIFICATE_CALLS: typeof CERTIFICATE_CALLS = {
 describe.each(Object.entries(OWN_CERTIFICATE_CALLS))(
   "%s with a copy of the host's certificate",
   (_name, [parsed, call]) => {
-    const run = async (given: unknown) => await call(given as identity.Certificate)
-
-    it('gives the same result', async () => {
-      const expected = await run(parsed)
-      for (const copy of [structuredClone(parsed), { ...parsed }]) expect(await run(copy)).toEqual(expected)
-    })
-
-    it('refuses a copy that has lost its bytes, or whose bytes are damaged', async () => {
-      await expect(run(JSON.parse(JSON.stringify(parsed)))).rejects.toThrow()
-      await expect(run({ der: parsed.der.slice(0, -1) })).rejects.toMatchObject({ name: 'IdentityError' })
-    })
+    testOwnCall(parsed, call)
   },
 )
 

@@ -1,5 +1,4 @@
 import { createPrivateKey, createPublicKey, subtle, X509Certificate } from 'node:crypto'
-import * as strict from '@leastwise/identity/internal'
 import { openSigner as openStoredKey } from '@leastwise/identity/node/signer.ts'
 import {
   createCsr,
@@ -23,7 +22,10 @@ import {
 import { hotTls } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { hiddenKey } from '../../../../blocks/mtls/src/tls/hidden-key.ts'
-import { MAX_CSR_BYTES } from '../../../../packages/identity/src/request/csr.ts'
+import { parseCertificate as parseCertificateStrictly } from '../../../../packages/identity/src/certificate/certificate.ts'
+import { MAX_CSR_BYTES, parseCsr as parseCsrStrictly } from '../../../../packages/identity/src/request/csr.ts'
+import { parseCertificateChain as parseCertificateChainStrictly } from '../../../../packages/identity/src/verifying/chain.ts'
+import { parseTrustBundle as parseTrustBundleStrictly } from '../../../../packages/identity/src/verifying/trust-bundle.ts'
 import { forge } from '../../../packages/identity/support/forge.ts'
 import { MESSY_FILES } from '../../../support/messy-files.ts'
 
@@ -138,10 +140,10 @@ describe('the public parsers', () => {
 
 it('the internal parsers, whose input a manager stores, refuse all but the canonical form', () => {
   expect(() => openStoredKey(Buffer.from(keyPem))).toThrowCode('PRIVATE_KEY_MALFORMED')
-  expect(() => strict.parseCsr(` ${csr.pem}`)).toThrowCode('CSR_MALFORMED')
-  expect(() => strict.parseCertificate(` ${root.pem}`)).toThrowCode('CERTIFICATE_MALFORMED')
-  expect(() => strict.parseCertificateChain(` ${root.pem}`)).toThrowCode('CERTIFICATE_MALFORMED')
-  expect(() => strict.parseTrustBundle(` ${root.pem}`)).toThrowCode('TRUST_BUNDLE_MALFORMED')
+  expect(() => parseCsrStrictly(` ${csr.pem}`)).toThrowCode('CSR_MALFORMED')
+  expect(() => parseCertificateStrictly(` ${root.pem}`)).toThrowCode('CERTIFICATE_MALFORMED')
+  expect(() => parseCertificateChainStrictly(` ${root.pem}`)).toThrowCode('CERTIFICATE_MALFORMED')
+  expect(() => parseTrustBundleStrictly(` ${root.pem}`)).toThrowCode('TRUST_BUNDLE_MALFORMED')
 })
 
 describe('openSigner', () => {

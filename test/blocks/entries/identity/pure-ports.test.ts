@@ -7,7 +7,6 @@ import { isOverlong } from '../../../../blocks/membership/src/renewal/overlong.t
 import { issuingPartsOf } from '../../../../blocks/membership/src/rotation/bundles.ts'
 import { evictionsDue } from '../../../../blocks/membership/src/rotation/stragglers.ts'
 import { comesFromRoots, isRootVouchedFor } from '../../../../blocks/membership/src/rotation/vouched-root.ts'
-import { selfIssuedBridges } from '../../../../manager/packages/swarm/src/phased-rotation/self-issued-bridges.ts'
 import { DAY, HOUR, issuingManager } from '../../membership/support/intermediate-support.ts'
 import { verifyEvictionList } from '../../membership/support/verify-eviction-list.ts'
 
@@ -51,7 +50,6 @@ describe('an asynchronous verifier', () => {
     expect(comesFromRoots(state, [root], systemPorts.verifier)).toBe(false)
     expect(() => comesFromRoots(state, [root], options.verifier)).toThrow('promise')
     expect(() => isRootVouchedFor(state, event, options.verifier)).toThrow('promise')
-    expect(() => selfIssuedBridges([leaf, stranger], options)).toThrow('promise')
   })
 })
 

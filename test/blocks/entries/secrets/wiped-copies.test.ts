@@ -3,8 +3,6 @@ import { join } from 'node:path'
 import { Secret } from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { decideSecrets, INITIAL_SECRETS } from '../../../../blocks/server/src/secrets/secrets-state.ts'
-import { parseTemplate } from '../../../../manager/packages/contract/src/secrets/templates/parse-template.ts'
-import { renderTemplate } from '../../../../manager/packages/contract/src/secrets/templates/template.ts'
 import { holdsExactly } from '../../../../packages/secrets/src/node/tmpfs/placed-files.ts'
 import { encodeAnswer } from '../../../../packages/secrets/src/wire/answer.ts'
 import { requires } from '../../../support/probes.ts'
@@ -14,12 +12,6 @@ import { watchBuffers } from '../../../support/watched-buffers.ts'
 describe('a value stays in no other buffer', () => {
   const bytes = new TextEncoder().encode('a value of a secret..')
   const value = new Secret(bytes)
-
-  it('after a template is rendered into a file that outgrows its first buffer', async () => {
-    const template = await parseTemplate(`{{ a }}${' '.repeat(60_000)}`, 'none')
-    const { copiesOf } = await watchBuffers(() => renderTemplate(template, new Map([['a', value]]))[Symbol.dispose]())
-    expect(copiesOf(bytes)).toEqual([])
-  })
 
   it('after it is compared with its file', requires('POSIX'), async () => {
     const directory = tempDir()

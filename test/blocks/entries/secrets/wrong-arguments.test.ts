@@ -14,7 +14,6 @@ import {
   withdraw,
 } from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
-import { parseTemplate } from '../../../../manager/packages/contract/src/secrets/templates/parse-template.ts'
 import { inspectSecret, secretHasValue } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { checkReach, parseService } from '../../../../packages/secrets/src/catalogue/reach.ts'
 import { checkFiles } from '../../../../packages/secrets/src/delivery/delivery-plan.ts'
@@ -112,8 +111,6 @@ describe('a value of a wrong type from plain JavaScript', () => {
     ['parseReference', parseReference, NOT_STRINGS],
     ['checkTarget', checkTarget, NOT_IDS],
     ['checkReach', (value) => checkReach({ services: [value] }), NOT_STRINGS],
-    ['parseTemplate', async (value) => await parseTemplate(value, 'none'), NOT_STRINGS],
-    ['parseTemplate with a format', async (value) => await parseTemplate('a', value), ['JSON', 'toString', undefined]],
     ['checkFiles', (value) => checkFiles('t1', [{ ...reference, name: 'a', value }]), ['a', bytesOf('a')]],
     ['planDelivery', (value) => planDelivery('t1', [reference], value), [1000, {}, { uid: 1000 }, undefined]],
     [

@@ -8,9 +8,9 @@ import { type ClientIdentity, httpsPost } from 'leastwise/identity/node/parts'
 import { type HttpRequest, IdentityError } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connectionFailure } from '../../../../blocks/external/src/ca/https-post.ts'
+import { ipName } from '../../../packages/identity/support/forged-names.ts'
 import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
 import { type ServerIdentity, serverIdentity } from '../../mtls/support/server-identity.ts'
-import { ipName } from '../support/external-support.ts'
 
 type Handler = (request: IncomingMessage, response: ServerResponse, body: string) => void
 

@@ -35,9 +35,9 @@ import {
   SERVER,
   subjectKeyId,
 } from '../../../packages/identity/support/forge.ts'
+import { altNames, ipName, keyId, uriName } from '../../../packages/identity/support/forged-names.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
-  altNames,
   answerOf,
   askedOf,
   type Bend,
@@ -46,10 +46,7 @@ import {
   fakeCa,
   fakeRoot,
   grantOf,
-  ipName,
-  keyId,
   NOW,
-  uriName,
   withExtensions,
   withoutExtension,
 } from '../support/external-support.ts'

@@ -5,6 +5,7 @@ import { decodeCfsslAnswer } from '../../../../blocks/external/src/ca/cfssl-answ
 import { verifyCrossSigned } from '../../../../blocks/external/src/ca/verify-cross-signed.ts'
 import { ISSUED_TOLERANCE_MS } from '../../../../blocks/external/src/ca/verify-issued.ts'
 import { CLIENT, extKeyUsage, keyUsage } from '../../../packages/identity/support/forge.ts'
+import { forgedCa, keyOf } from '../../../packages/identity/support/forged-ca.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
   answerOf,
@@ -18,7 +19,6 @@ import {
   URL_1,
   withExtensions,
 } from '../support/external-support.ts'
-import { forgedCa, keyOf } from '../support/forged-ca.ts'
 
 describe('an external CA', () => {
   const operator = { operatorId: testNodeId(7), clusterId: testClusterId(3) }

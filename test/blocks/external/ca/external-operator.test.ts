@@ -28,9 +28,9 @@ import {
   OU,
   SERVER,
 } from '../../../packages/identity/support/forge.ts'
+import { altNames } from '../../../packages/identity/support/forged-names.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
-  altNames,
   askedOf,
   asking,
   type Bend,

@@ -2,12 +2,12 @@ import * as fc from 'fast-check'
 import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from 'leastwise/raftlog/node/parts'
 import { anyOf, clearWrapper, type KeyWrapper, RaftLogError, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { wrapperIdsOf } from '../../../packages/raftlog/support/stored-forms.ts'
 import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { crashDisk } from '../../log/support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../../log/support/log-support.ts'
-import { wrapperIdsOf } from '../../log/support/stored-forms.ts'
 import { startPlugIn } from './keepers-plug-in.ts'
 
 const KEY = new Uint8Array(32).fill(0x42)

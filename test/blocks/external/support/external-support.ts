@@ -10,7 +10,6 @@ import {
   type Signer,
   type SigningOptions,
 } from 'leastwise/identity/parts'
-import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -27,9 +26,11 @@ import {
   SERVER,
   subjectKeyId,
 } from '../../../packages/identity/support/forge.ts'
+import { FORGED_AT } from '../../../packages/identity/support/forged-ca.ts'
+import { altNames, keyId } from '../../../packages/identity/support/forged-names.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 
-export const NOW = Date.UTC(2026, 10, 21, 12, 0, 20)
+export const NOW = FORGED_AT
 export const MINUTE_MS = 60_000
 export const HOUR_MS = 60 * MINUTE_MS
 export const DAY_MS = 24 * HOUR_MS
@@ -63,17 +64,7 @@ export interface Asked {
   readonly extensions?: readonly { readonly id: string; readonly critical: boolean; readonly value: string }[]
 }
 
-/** Builds the subject alternative names. A string is a DNS name, and bytes are an encoded name of another kind. */
-export const altNames = (...names: readonly (string | Uint8Array)[]): ForgedExtension => ({
-  type: '2.5.29.17',
-  value: encodeSequence(...names.map((name) => (typeof name === 'string' ? encodeText(0x82, name) : name))),
-})
-export const ipName = (...address: readonly number[]): Uint8Array => encodeElement(0x87, Uint8Array.from(address))
-export const uriName = (uri: string): Uint8Array => encodeText(0x86, uri)
-
 const TYPES: Readonly<Record<string, string>> = { O, OU, CN, C: '2.5.4.6', ST: '2.5.4.8', L: '2.5.4.7' }
-
-export const keyId = (number: number): Uint8Array => new Uint8Array(20).fill(number)
 
 /** An external CA in memory. */
 export interface FakeCa {

@@ -14,6 +14,7 @@ import {
   verifyBackup,
 } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { contains } from '../../../support/contains.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { repairOn, verifyOn } from '../../commands/log/tools-support.ts'
@@ -29,7 +30,7 @@ import {
   suite,
 } from '../support/backup-support.ts'
 import { crashDisk } from '../support/crash-disk.ts'
-import { contains, createOn, LOG, openOn, readAll, text, utf8 } from '../support/log-support.ts'
+import { createOn, LOG, openOn, readAll, text, utf8 } from '../support/log-support.ts'
 
 const rotation = { snapshot: (index: bigint) => ({ index, term: 1n, data: utf8(`state ${index}`) }) }
 const lock = unlockKeyWrapper(new Uint8Array(32).fill(7), seededRandom(7))

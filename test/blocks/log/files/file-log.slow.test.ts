@@ -15,9 +15,10 @@ import { join } from 'node:path'
 import { clearWrapper, unlockKeyWrapper } from 'leastwise/raftlog'
 import { createLog, fileKeyStore, type LogOptions, openLog, systemRandom } from 'leastwise/raftlog/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { contains } from '../../../support/contains.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { contains, readAll, utf8 } from '../support/log-support.ts'
+import { readAll, utf8 } from '../support/log-support.ts'
 
 const isRoot = process.geteuid?.() === 0
 

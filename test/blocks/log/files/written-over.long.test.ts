@@ -1,9 +1,10 @@
 import { nodeCipherSuite } from 'leastwise/raftlog/node'
 import { type SealedLog, verifyLog } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { contains } from '../../../support/contains.ts'
 import { frameOffsets, inspectAll, toolKeys } from '../../commands/log/tools-support.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
-import { contains, createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
+import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 
 const STEP_BYTES = 512
 

@@ -5,10 +5,10 @@ import { clearWrapper, type KeyWrapper, unlockKeyWrapper } from 'leastwise/raftl
 import { describe, expect, it } from 'vitest'
 import { openSealedLog } from '../../../../blocks/log/src/log/file-log.ts'
 import { decodeKeyring, encodeKeyring, openKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { wrapKeyring } from '../../../packages/raftlog/support/stored-forms.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { partsOn, readAll, utf8 } from '../support/log-support.ts'
-import { wrapKeyring } from '../support/stored-forms.ts'
 
 interface Stored {
   readonly clusterId: string

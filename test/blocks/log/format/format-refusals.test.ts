@@ -17,7 +17,7 @@ import {
   type FileHeader,
 } from '../../../../packages/raftlog/src/format/file-header.ts'
 import { decodeHardState, encodeHardState } from '../../../../packages/raftlog/src/format/hard-state.ts'
-import { encodeFrameHead } from '../support/stored-forms.ts'
+import { encodeFrameHead } from '../support/frame-head.ts'
 
 const key = suite.aead(new Uint8Array(32).fill(1))
 const previous = new Uint8Array(16)

@@ -19,7 +19,7 @@ import {
   MAX_STATE_BYTES,
 } from '../../../../packages/raftlog/src/format/hard-state.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
-import { encodeFrameHead } from '../support/stored-forms.ts'
+import { encodeFrameHead } from '../support/frame-head.ts'
 
 const dek = createDek(seededRandom(5))
 const u63 = fc.bigInt({ min: 0n, max: (1n << 63n) - 1n })

@@ -2,9 +2,9 @@ import { nodeCipherSuite } from 'leastwise/raftlog/node'
 import { clearWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { encodeKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { wrapKeyring } from '../../../packages/raftlog/support/stored-forms.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
-import { wrapKeyring } from '../support/stored-forms.ts'
 
 const name = (sequence: number): string => `${String(sequence).padStart(20, '0')}.log`
 const snap = (index: number): string => `${String(index).padStart(20, '0')}.snap`

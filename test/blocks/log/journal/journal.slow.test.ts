@@ -23,7 +23,6 @@ import {
 } from 'leastwise/secrets/parts'
 import { tokenRegistry } from 'leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
-import { touchedSecrets } from '../../../../manager/packages/manager/src/secrets/touched-secrets.ts'
 import { formatSpiffeBundle } from '../../../../packages/identity/src/federation/bundle.ts'
 import { secretHasValue } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { bytesOf, createSecret, grantTask, textOf } from '../../../packages/secrets/catalogue/catalogue-driver.ts'
@@ -198,8 +197,7 @@ describe('a journal', () => {
     expect(`${inspect(again.state, { depth: null, showHidden: true })}${JSON.stringify(again.state)}`).not.toMatch(
       /Uint8Array|99/,
     )
-    const before = again.state
-    expect(touchedSecrets(before, await again.commit(createSecret('s2', 'other')))).toEqual(['s2'])
+    await again.commit(createSecret('s2', 'other'))
     expect(secretHasValue(again.state, 's1', bytesOf('correct horse'))).toBe(true)
   })
 

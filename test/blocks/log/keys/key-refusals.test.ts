@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest'
 import { keyOfSalt, openSalted } from '../../../../packages/raftlog/src/keys/key-wrapper.ts'
 import { decodeKeyring, MAX_WRAPPED_BYTES, openKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
 import { hash512 } from '../../../../packages/raftlog/src/keys/secretbox.ts'
+import { wrapKeyring } from '../../../packages/raftlog/support/stored-forms.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { craftedLog } from '../support/crafted-files.ts'
-import { wrapKeyring } from '../support/stored-forms.ts'
 
 const KEK = seededRandom(1).bytes(32)
 

@@ -2,9 +2,10 @@ import { nodeCipherSuite } from 'leastwise/raftlog/node'
 import { clearWrapper, type KeyWrapper, type SealedLog, unlockKeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { decodeKeyring, openKeyring } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { contains } from '../../../support/contains.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from '../support/crash-disk.ts'
-import { contains, createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
+import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 
 const lockA = unlockKeyWrapper(new Uint8Array(32).fill(0xa1), seededRandom(1))
 const lockB = unlockKeyWrapper(new Uint8Array(32).fill(0xb2), seededRandom(2))

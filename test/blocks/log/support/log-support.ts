@@ -48,7 +48,3 @@ export async function readAll(log: Pick<SealedLog, 'entries'>, from?: bigint): P
   }
   return seen
 }
-
-export function contains(haystack: Uint8Array, needle: Uint8Array): boolean {
-  return Buffer.from(haystack).includes(Buffer.from(needle))
-}

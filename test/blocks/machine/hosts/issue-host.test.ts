@@ -12,9 +12,9 @@ import {
 } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { OPENSSL, SERVER } from '../../../packages/identity/support/forge.ts'
+import { BINDS_NAMES, forgedCa } from '../../../packages/identity/support/forged-ca.ts'
 import { testCluster, testNodeId } from '../../../support/test-authority.ts'
 import { NOW } from '../../external/support/external-support.ts'
-import { BINDS_NAMES, forgedCa } from '../../external/support/forged-ca.ts'
 import { wrong } from '../support.ts'
 import { HOST, namesIn } from './support.ts'
 

@@ -17,8 +17,8 @@ import {
   keyUsage,
   SERVER,
 } from '../../../packages/identity/support/forge.ts'
+import { altNames } from '../../../packages/identity/support/forged-names.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { altNames } from '../../external/support/external-support.ts'
 
 const { root, rootKey, now } = await testCluster()
 const [signs, serves] = [keyUsage(0x80), extKeyUsage(SERVER)]

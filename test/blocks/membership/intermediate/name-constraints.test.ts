@@ -11,7 +11,7 @@ import {
 } from '../../../../packages/identity/src/der/writer.ts'
 import { isNamePermitted, isPermitted } from '../../../../packages/identity/src/verifying/name-constraints-match.ts'
 import { CA, CN, forge, forgeName, LEAF, O, OU } from '../../../packages/identity/support/forge.ts'
-import { altNames } from '../../external/support/external-support.ts'
+import { altNames } from '../../../packages/identity/support/forged-names.ts'
 import { email, ip, uri } from '../support/intermediate-support.ts'
 
 const NOW = Date.UTC(2026, 10, 25)

@@ -26,7 +26,7 @@ import {
   SERVER,
   subjectKeyId,
 } from '../../../packages/identity/support/forge.ts'
-import { altNames } from '../../external/support/external-support.ts'
+import { altNames } from '../../../packages/identity/support/forged-names.ts'
 import { ip } from '../support/intermediate-support.ts'
 
 const NOW = Date.UTC(2026, 10, 25)

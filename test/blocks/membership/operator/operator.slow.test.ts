@@ -56,6 +56,7 @@ import {
   keyUsage,
   SERVER,
 } from '../../../packages/identity/support/forge.ts'
+import { altNames } from '../../../packages/identity/support/forged-names.ts'
 import {
   type TestCluster,
   type TestNode,
@@ -63,7 +64,6 @@ import {
   testClusterId,
   testNodeId,
 } from '../../../support/test-authority.ts'
-import { altNames } from '../../external/support/external-support.ts'
 import { dial, echo, identityOf, listen } from '../../mtls/support/tls-support.ts'
 import { ip, subjectOf, uri } from '../support/intermediate-support.ts'
 

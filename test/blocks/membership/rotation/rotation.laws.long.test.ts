@@ -22,7 +22,6 @@ import {
 } from '../../../../blocks/membership/src/rotation/bundles.ts'
 import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
 import { evictionsDue } from '../../../../blocks/membership/src/rotation/stragglers.ts'
-import { observePresented } from '../../../../manager/packages/swarm/src/phased-rotation/observe.ts'
 import { rememberingVerifier } from '../../../support/remembering-verifier.ts'
 import { testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import {
@@ -180,8 +179,9 @@ class Simulation {
   }
 
   present(node: SimNode): void {
-    const options = { roots: rotationRootsOf(founded(this.state)), clusterId, now: START, verifier }
-    const { rootId } = observePresented(node.chain, options)
+    const root = rotationRootsOf(founded(this.state)).find(({ pem }) => verifies(node.chain, pem))
+    if (root === undefined) throw new Error(`no root of the rotation verifies ${node.nodeId}`)
+    const rootId = rootIdOf(root)
     this.order({ type: 'observe', nodes: [{ nodeId: node.nodeId, rootId, notAfter: node.notAfter }], now: this.now })
   }
 

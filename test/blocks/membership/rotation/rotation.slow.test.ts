@@ -1,15 +1,11 @@
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityEvent,
   type AuthorityState,
   type Certificate,
   clusterAuthority,
-  createCsr,
   DEFAULT_LIFETIME_MS,
   type FoundedAuthority,
-  issueCertificate,
-  openAuthority,
   type RotationPolicy,
 } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
@@ -26,8 +22,7 @@ import { planRotation } from '../../../../blocks/membership/src/rotation/plan.ts
 import { DEFAULT_ROTATION_POLICY } from '../../../../blocks/membership/src/rotation/policy.ts'
 import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
 import { evictionsDue, stragglersOf } from '../../../../blocks/membership/src/rotation/stragglers.ts'
-import { observePresented } from '../../../../manager/packages/swarm/src/phased-rotation/observe.ts'
-import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
+import { type TestCluster, testCluster, testNodeId } from '../../../support/test-authority.ts'
 import {
   apply,
   calm,
@@ -100,20 +95,6 @@ const reissuing = (change: Partial<RotationPolicy> = {}): FoundedAuthority =>
 const rotationOf = (state: AuthorityState) => founded(state).rotation!
 const decided = (state: AuthorityState, command: AuthorityCommand): readonly AuthorityEvent[] =>
   clusterAuthority.decide(state, command)
-
-/** A certificate that the root issued to the first node. */
-async function testNodeUnder({ certificate, privateKey }: TestRoot) {
-  const authority = await openAuthority({ certificate, signer: openSigner(privateKey) }, { verifier: systemVerifier })
-  const grant = {
-    nodeId: testNodeId(1),
-    role: 'worker',
-    clusterId: testClusterId(1),
-    lifetimeMs: DEFAULT_LIFETIME_MS,
-  } as const
-  const options = { random: systemRandom, now: NOW, verifier: systemVerifier, digest: systemDigest }
-  const issued = await issueCertificate(authority, await createCsr(createNodeKey()), grant, options)
-  return { certificate: issued, nodeId: grant.nodeId }
-}
 
 describe('a rotation', () => {
   it.each([batch(1), finish([])])('does not quote a text that is given as the members of $type', (command) => {
@@ -526,43 +507,11 @@ describe('planRotation', () => {
   })
 })
 
-describe('the chain that a peer presents', () => {
-  const options = (...roots: readonly TestRoot[]) => ({
-    roots: roots.map(({ certificate }) => certificate),
-    clusterId: testClusterId(1),
-    now: NOW,
-    verifier: systemVerifier,
-  })
-
-  it('is verified against each root separately, the new root first', async () => {
-    const node = await cluster.issue()
-    expect(observePresented([node.certificate], options(next, old))).toEqual({
-      nodeId: node.nodeId,
-      rootId: rootIdOf(old.certificate),
-      notAfter: node.certificate.notAfter,
-    })
-    // A leaf of the old root still counts for the old root if it comes with a cross-signed certificate.
-    expect(observePresented([node.certificate, crossNext], options(next, old)).rootId).toBe(rootIdOf(old.certificate))
-    expect(() => observePresented([node.certificate], options(next))).toThrowCode('PEER_UNTRUSTED')
-    expect(() => observePresented([node.certificate], options())).toThrowCode('PEER_UNTRUSTED')
-  })
-})
-
-describe('the chain that a peer presents while a rotation is reverted', () => {
-  it('counts for the abandoned root that issued it, although the current root verifies it too', async () => {
-    const { certificate, nodeId } = await testNodeUnder(next)
-    const reverting = founded(apply(reissuing(), seen([nodeId], next), abort))
-    const options = {
-      roots: rotationRootsOf(reverting),
-      clusterId: testClusterId(1),
-      now: NOW,
-      verifier: systemVerifier,
-    }
-    expect(observePresented([certificate, crossNext], options).rootId).toBe(rootIdOf(next.certificate))
-    const again = founded(apply(reverting, start(third, crossThird, NOW)))
-    expect(rotationRootsOf(again).map(({ pem }) => pem)).toEqual([third, next, old].map((root) => root.certificate.pem))
-    expect(rotationRootsOf(founded(apply(stable, start(next, crossNext, NOW), abort)))).toHaveLength(1)
-  })
+it('the roots of a rotation include an abandoned root only if it has issued a certificate', () => {
+  const reverting = founded(apply(reissuing(), seen([testNodeId(1)], next), abort))
+  const again = founded(apply(reverting, start(third, crossThird, NOW)))
+  expect(rotationRootsOf(again).map(({ pem }) => pem)).toEqual([third, next, old].map((root) => root.certificate.pem))
+  expect(rotationRootsOf(founded(apply(stable, start(next, crossNext, NOW), abort)))).toHaveLength(1)
 })
 
 describe('a manager that crashes during a rotation', () => {

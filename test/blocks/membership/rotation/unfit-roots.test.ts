@@ -11,9 +11,17 @@ import {
   SERVER,
   subjectKeyId,
 } from '../../../packages/identity/support/forge.ts'
+import {
+  BINDS_NAMES,
+  type Flaw,
+  forgedCa,
+  keyOf,
+  NO_KEY_ID,
+  nameOf,
+} from '../../../packages/identity/support/forged-ca.ts'
+import { keyId } from '../../../packages/identity/support/forged-names.ts'
 import { testClusterId } from '../../../support/test-authority.ts'
-import { DAY_MS, keyId, NOW } from '../../external/support/external-support.ts'
-import { BINDS_NAMES, type Flaw, forgedCa, keyOf, NO_KEY_ID, nameOf } from '../../external/support/forged-ca.ts'
+import { DAY_MS, NOW } from '../../external/support/external-support.ts'
 import { apply, founded } from '../support/rotation-support.ts'
 
 const pemOf = async (...given: Parameters<typeof forgedCa>): Promise<string> =>

@@ -26,8 +26,8 @@ import {
   OU,
   subjectKeyId,
 } from '../../../packages/identity/support/forge.ts'
+import { altNames } from '../../../packages/identity/support/forged-names.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../support/test-authority.ts'
-import { altNames } from '../../external/support/external-support.ts'
 
 export const HOUR = 3_600_000
 export const DAY = 24 * HOUR

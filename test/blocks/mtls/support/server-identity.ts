@@ -12,7 +12,8 @@ import {
   SERVER,
   subjectKeyId,
 } from '../../../packages/identity/support/forge.ts'
-import { altNames, DAY_MS, HOUR_MS, ipName, keyId } from '../../external/support/external-support.ts'
+import { altNames, ipName, keyId } from '../../../packages/identity/support/forged-names.ts'
+import { DAY_MS, HOUR_MS } from '../../external/support/external-support.ts'
 
 export interface ServerIdentity {
   readonly root: Certificate

@@ -17,8 +17,6 @@ import {
   verifyPeerSync,
 } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { rootIdOf } from '../../../../blocks/membership/src/rotation/root-id.ts'
-import { observePeer } from '../../../../manager/packages/swarm/src/node/phased-rotation/observe-peer.ts'
 import { codeOf } from '../../../packages/identity/support/forge.ts'
 import { type TestCluster, testCluster, testNodeId } from '../../../support/test-authority.ts'
 import { type Forged, forgeries } from '../../membership/support/intermediate-forgeries.ts'
@@ -97,9 +95,6 @@ describe('leaf and intermediate in TLS', () => {
     expect(() => judged(issuer.intermediate)).toThrowCode('PEER_UNTRUSTED')
     expect(() => judged(old.root, cluster.root, cross)).toThrowCode('PEER_UNTRUSTED')
     expect(judged(cross, old.root, issuer.intermediate)).toMatchObject({ nodeId: testNodeId(22), role: 'worker' })
-    // `observePeer` finds the root of the peer through the same chain.
-    const observed = observePeer(seen, { ...trust, roots: [cluster.root, old.root] })
-    expect(observed?.rootId).toBe(rootIdOf(cluster.root))
   })
 
   it('get the expected verdicts from verifyPeerSync and from TLS for each forged chain', async () => {

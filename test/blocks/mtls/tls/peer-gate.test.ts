@@ -10,9 +10,7 @@ import {
   openEvictionFile,
   type PeerGate,
   type PeerGateOptions,
-  systemClock,
   systemDigest,
-  systemRandom,
   systemVerifier,
   type TlsIdentity,
 } from 'leastwise/identity/node/parts'
@@ -21,13 +19,14 @@ import {
   createCsr,
   type EvictionBook,
   evictionBook,
+  evictionsIn,
   formatCertificateChain,
   type HeldEvictions,
   holdEvictions,
   issueCertificate,
+  signEvictionList,
 } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { createEvictionPublisher } from '../../../../manager/packages/manager/src/nodes/eviction-publishing/eviction-publisher.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../support/test-authority.ts'
 import { bookWith, ofNode, signerOf } from '../../membership/support/eviction-support.ts'
@@ -96,17 +95,11 @@ const asWorker = (peer: TlsIdentity): ConnectionOptions => ({
 /** Makes the eviction lists that managers push. `evict` adds a node, and returns the new list. */
 function pushing() {
   let book: EvictionBook = evictionBook.initial
-  const listFor = async (lifeMs = 3_600_000): Promise<Uint8Array> => {
-    const stop = new AbortController()
-    const signer = signerOf(manager)
-    const { clusterId } = cluster
-    const publisher = createEvictionPublisher({
-      ...{ clusterId, lifeMs, clock: systemClock, digest: systemDigest, random: systemRandom },
-      readBook: () => book,
-      signAs: () => signer,
-    })
-    for await (const list of publisher.lists(0, { signal: stop.signal })) return list
-    throw new Error('no list came')
+  const listFor = async (): Promise<Uint8Array> => {
+    const evictions = [...evictionsIn(book)]
+    const issuedAt = Date.now() - (Date.now() % 1000)
+    const head = { clusterId: cluster.clusterId, sequence: book.sequence, base: 0, issuedAt }
+    return await signEvictionList({ ...head, validUntil: issuedAt + 3_600_000, evictions }, signerOf(manager))
   }
   return {
     listFor,

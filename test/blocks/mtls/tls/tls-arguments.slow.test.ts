@@ -7,8 +7,6 @@ import * as grpc from '@grpc/grpc-js'
 import * as node from 'leastwise/identity/node/parts'
 import * as identity from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { learnBridges } from '../../../../manager/packages/swarm/src/node/phased-rotation/learn-bridges.ts'
-import { observePeer } from '../../../../manager/packages/swarm/src/node/phased-rotation/observe-peer.ts'
 import {
   ca,
   clusterId,
@@ -142,7 +140,6 @@ describe('TLS options without a certificate', () => {
 
 const hot = node.hotTls(worker.tls)
 const gateOptions = { roots: () => trust.roots, evictions: hold(), now: Date.now, whenStale: 'pass' }
-const bridgeOptions = { host: '127.0.0.1', port: 1, servername: 'swarm-ca', trustBundle: root.pem, signal, ...trust }
 const SERVER_CHECKS = ['role', 'zone', 'nodeId', 'clusterId', 'authorize', 'evictions']
 const NO_SOCKET = {} as never
 
@@ -167,8 +164,6 @@ const CALLS: Readonly<Record<string, readonly [(options: never) => unknown, obje
   peerOf: [(given) => node.peerOf(NO_SOCKET, given), trust, 'role', 'zone', 'nodeId', 'isRevokedIssuer'],
   svidOf: [(given) => node.svidOf(NO_SOCKET, given), { domains, now }, 'isRevokedIssuer', 'evictions'],
   operatorOf: [(given) => node.operatorOf(NO_SOCKET, given), trust],
-  observePeer: [(given) => observePeer(NO_SOCKET, given), trust],
-  learnBridges: [learnBridges, bridgeOptions],
 }
 
 describe.for(Object.entries(CALLS))('%s', ([name, [call, options, ...checks]]) => {

@@ -24,7 +24,7 @@ import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
 const TMPFS_MAGIC = 0x01021994
-const BUILT = pathToFileURL(`${import.meta.dirname}/../../../../packages/secrets/dist/node/index.js`).href
+const BUILT = pathToFileURL(`${import.meta.dirname}/../../../../dist/secrets/node/index.js`).href
 const PATIENCE = { timeout: 20_000 }
 
 /** An empty directory on a tmpfs, so that a test sees everything that is left. */

@@ -23,7 +23,7 @@ it.runIf(canDropUser())(
     const outputs = asOrdinaryUser(`
       import { text } from 'node:stream/consumers'
       const { signal } = new AbortController()
-      const mount = edge.openTmpfsMount('${above}/secrets')
+      const mount = edge.chooseTmpfs({ name: 'worker', directory: '${above}/secrets' })
       const reader = { read: async (id) => core.Secret.copyOf(Buffer.from(id)) }
       for (const id of ['own', 'other'])
         await core.deliver(mount, core.planDelivery(id, [{ secretId: id, target: 'key', uid: null, gid: null, mode: 0o400 }], null), reader, { signal })

@@ -8,7 +8,7 @@ import { findProgram } from '../../../../blocks/worker/src/system/system-program
 import { requires } from '../../../support/probes.ts'
 import { until } from '../../../support/until.ts'
 
-const SECRETS = pathToFileURL(`${import.meta.dirname}/../../../../packages/secrets/dist/node/parts.js`).href
+const SECRETS = pathToFileURL(`${import.meta.dirname}/../../../../dist/secrets/node/parts.js`).href
 
 /**
  * A worker thread that starts a task, and prints a line of JSON. `DELAY` names the step that a busy machine delays:

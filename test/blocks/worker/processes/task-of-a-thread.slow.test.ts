@@ -42,7 +42,7 @@ it(
   'a task that a worker thread has started outlives the thread, and not the process',
   requires('Linux', 'setpriv'),
   async () => {
-    const SECRETS = pathToFileURL(`${import.meta.dirname}/../../../../packages/secrets/dist/node/parts.js`).href
+    const SECRETS = pathToFileURL(`${import.meta.dirname}/../../../../dist/secrets/node/parts.js`).href
     const host = spawn(process.execPath, ['-e', HOST], {
       stdio: ['ignore', 'pipe', 'inherit'],
       env: { ...process.env, SECRETS },

@@ -10,6 +10,11 @@ const ORPHAN = `echo waits
 while [ "$(cut -d " " -f 4 /proc/$$/stat)" = "$PPID" ]; do sleep 0.05; done
 ${launchScript(0)}`
 
+const MODULES: Readonly<Record<string, string>> = {
+  startTask: 'leastwise/secrets/node/parts',
+  startWatchedTask: '@leastwise/worker/processes/watched-start.ts',
+}
+
 it.each([
   ['startTask', "{ stdio: 'inherit' }", 'ran\n'],
   ['startWatchedTask', "'inherit'", ''],
@@ -19,7 +24,7 @@ it.each([
   async (call, options, printed) => {
     const args = ['-c', ORPHAN, 'sh', '/bin/echo', 'ran']
     const plan = { level: 'namespace', command: '/bin/sh', args, env: {}, cwd: '/', secretsDirectory: '/' }
-    const code = `import { ${call} } from '@leastwise/secrets/node/internal'
+    const code = `import { ${call} } from '${MODULES[call]}'
     await ${call}(${JSON.stringify(plan)}, ${options})`
     const host = spawn(process.execPath, ['--input-type=module', '-e', code], { cwd: import.meta.dirname })
     onTestFinished(() => void host.kill('SIGKILL'))

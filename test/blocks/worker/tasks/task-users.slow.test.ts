@@ -17,7 +17,7 @@ const NOBODY = 65534
 const WORKER = `
 import { execSync } from 'node:child_process'
 import { once } from 'node:events'
-import { generateUnlockKey, memoryStore, openSecrets, receiveSecrets } from './node/index.js'
+import { generateUnlockKey, memoryStore, openSecrets, receiveSecrets } from 'leastwise/secrets/node'
 
 const [app, tmpfs, mark] = process.argv.slice(2)
 const ca = { clusterId: 'c', node: async () => ({}), evictions: async () => '' }

@@ -8,9 +8,8 @@ import {
   equalBytes,
   findCredential,
 } from '@leastwise/base'
-import { findProxy } from '@leastwise/mtls/http/proxy-variables.ts'
 import { TokenError } from 'leastwise/tokens'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { expect, it } from 'vitest'
 
 const TOKEN = `SWMTKN-1-${'0'.repeat(50)}-${'0'.repeat(25)}`
 
@@ -51,11 +50,4 @@ it('bytes do not equal their prefix', () => expect(equalBytes(Uint8Array.of(1), 
 
 it('a cursor returns no field that lacks its last byte', () => {
   expect(() => byteCursor(Uint8Array.of(1), () => new Error('too short')).bytes(2)).toThrow('too short')
-})
-
-it('an entry of no_proxy with a port exempts only that port from the proxy', () => {
-  vi.stubEnv('https_proxy', 'http://proxy.example').stubEnv('no_proxy', 'ca.example:8443')
-  onTestFinished(() => void vi.unstubAllEnvs())
-  expect(findProxy(new URL('https://ca.example:8443'))).toBeNull()
-  expect(findProxy(new URL('https://ca.example'))).toMatchObject({ origin: 'http://proxy.example' })
 })

@@ -1,10 +1,10 @@
 import { X509Certificate as NodeCertificate } from 'node:crypto'
-import * as strict from '@leastwise/identity/internal'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import * as fc from 'fast-check'
 import { type Certificate, parseCertificate, type Role } from 'leastwise/identity'
 import { toX509Certificate } from 'leastwise/identity/x509'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { parseCertificate as parseCertificateStrictly } from '../../../../packages/identity/src/certificate/certificate.ts'
 import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
 import { CFSSL, codeOf, derOf, ENGINES, OPENSSL } from '../support/forge.ts'
 
@@ -87,7 +87,7 @@ describe('every certificate', () => {
       for (let length = 0; length < der.length; length += 1)
         expect(codeOf(() => parseCertificate(der.subarray(0, length)))).toBe('CERTIFICATE_MALFORMED')
       for (let length = 0; length < pem.length; length += 1)
-        expect(codeOf(() => strict.parseCertificate(pem.slice(0, length)))).toBe('CERTIFICATE_MALFORMED')
+        expect(codeOf(() => parseCertificateStrictly(pem.slice(0, length)))).toBe('CERTIFICATE_MALFORMED')
       // The public parser accepts a file that lacks only the last dashes or the line end.
       for (let length = 0; length < pem.lastIndexOf('-----'); length += 1)
         expect(codeOf(() => parseCertificate(pem.slice(0, length)))).toBe('CERTIFICATE_MALFORMED')

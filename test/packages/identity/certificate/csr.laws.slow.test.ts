@@ -1,9 +1,9 @@
-import * as strict from '@leastwise/identity/internal'
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
 import * as fc from 'fast-check'
 import { type Csr, createCsr, parseCsr } from 'leastwise/identity'
 import { toPkcs10 } from 'leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
+import { parseCsr as parseCsrStrictly } from '../../../../packages/identity/src/request/csr.ts'
 import { codePoint } from '../../../support/code-point.ts'
 import { codeOf, derOf, OPENSSL } from '../support/forge.ts'
 
@@ -36,7 +36,7 @@ describe('every certificate request', () => {
     }
     for (let length = 0; length < wish.pem.length; length += 1) {
       expect(
-        codeOf(() => strict.parseCsr(wish.pem.slice(0, length))),
+        codeOf(() => parseCsrStrictly(wish.pem.slice(0, length))),
         `cut at ${length}`,
       ).toBe('CSR_MALFORMED')
     }

@@ -1,9 +1,9 @@
 import { parseCertificate } from 'leastwise/identity'
 import { expect, it } from 'vitest'
-import { testRoot } from '../../../blocks/membership/support/rotation-support.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 
 it('parseCertificate throws a TypeError for input that is neither text nor bytes, and keeps working', async () => {
-  const { certificate } = await testRoot('swarm-ca', Date.now())
+  const { root: certificate } = await testCluster()
   for (const input of [7, null, undefined, {}, [], { length: 3 }])
     expect(() => parseCertificate(input as never)).toThrow(TypeError)
   const read = [certificate.der, certificate.der].map((der) => parseCertificate(der))

@@ -1,8 +1,8 @@
 import { parseCertificate } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
-import { altNames, ipName } from '../../../blocks/external/support/external-support.ts'
-import { BINDS_NAMES, type Flaw, forgedCa } from '../../../blocks/external/support/forged-ca.ts'
+import { BINDS_NAMES, type Flaw, forgedCa } from '../support/forged-ca.ts'
+import { altNames, ipName } from '../support/forged-names.ts'
 
 const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(' ', ''), 'hex')
 const RSA = '300d 06092a864886f70d010101 0500'

@@ -266,7 +266,7 @@ describe('issueCertificate', () => {
 })
 
 const parseForged = async (signer: Signer): Promise<Certificate> => {
-  const { parseCertificate } = await import('leastwise/identity/parts')
+  const { parseCertificate } = await import('leastwise/identity')
   return parseCertificate(
     await forge({
       issuer: root.subject.der,

@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest'
 import { invert, multiply, polynomialThrough, splitBytes } from '../../../../packages/raftlog/src/wrappers/shamir.ts'
 import { formatShare, parseShare } from '../../../../packages/raftlog/src/wrappers/share-text.ts'
 import { subsets } from '../../../../packages/raftlog/src/wrappers/unlock-shares.ts'
-import { describeShare } from '../../../blocks/log/support/stored-forms.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
+import { describeShare } from '../support/stored-forms.ts'
 
 const codeOf = (run: () => unknown): string => {
   try {

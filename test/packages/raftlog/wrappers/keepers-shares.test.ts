@@ -3,8 +3,8 @@ import { combineShares, RaftLogError, splitUnlockKey } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { formatShare, parseShare, type Share } from '../../../../packages/raftlog/src/wrappers/share-text.ts'
 import { subsets } from '../../../../packages/raftlog/src/wrappers/unlock-shares.ts'
-import { describeShare } from '../../../blocks/log/support/stored-forms.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
+import { describeShare } from '../support/stored-forms.ts'
 
 const KEY = Uint8Array.from({ length: 32 }, (_, at) => 255 - at * 7)
 const split = (k: number, n: number, seed = 1): readonly string[] =>

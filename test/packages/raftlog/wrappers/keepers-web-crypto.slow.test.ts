@@ -5,9 +5,9 @@ import type { SubtleWrapping } from '@leastwise/raftlog/wrappers/web-crypto.ts'
 import { anyOf, type KeyWrapper, unlockKeyWrapper } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import type { WebCryptoWrapperOptions } from '../../../../packages/raftlog/src/wrappers/web-crypto.ts'
-import { wrapperIdsOf } from '../../../blocks/log/support/stored-forms.ts'
 import { keyWrapperContract } from '../../../ports/key-wrapper.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
+import { wrapperIdsOf } from '../support/stored-forms.ts'
 
 type Subtle = SubtleWrapping<webcrypto.CryptoKey>
 type Parts = WebCryptoWrapperOptions<webcrypto.CryptoKey>

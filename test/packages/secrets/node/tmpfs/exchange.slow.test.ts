@@ -9,12 +9,12 @@ import { Secret } from 'leastwise/secrets'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { REMINDER_DELAY_MS } from '../../../../../packages/secrets/src/node/tmpfs/announce-set.ts'
 import { openTmpfsMount } from '../../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
-import { compiled } from '../../../../blocks/worker/as-ordinary-user.ts'
 import { requires } from '../../../../support/probes.ts'
 import { tempDir } from '../../../../support/temp-dir.ts'
 import { until } from '../../../../support/until.ts'
 import { bytesOf } from '../../catalogue/catalogue-driver.ts'
 import { freshRoot } from '../tmpfs-root.ts'
+import { MOUNT_IMPORTS } from './mount-imports.ts'
 
 const { signal } = new AbortController()
 const OWNER = { uid: null, gid: null, mode: 0o500 }
@@ -280,11 +280,11 @@ describe('exchanged files', requires('tmpfs'), () => {
   })
 
   it('are all old or all new after a kill at any step, and the next process wipes them', () => {
-    const directory = compiled()
-    writeFileSync(join(directory, 'main.js'), KILLED)
+    const directory = tempDir()
+    writeFileSync(join(directory, 'main.mjs'), KILLED)
     const found = [1, 30, 64].map((step) => {
       const root = freshRoot()
-      const { signal: end } = spawnSync(process.execPath, [join(directory, 'main.js'), root, String(step)])
+      const { signal: end } = spawnSync(process.execPath, [join(directory, 'main.mjs'), root, String(step)])
       expect(end).toBe('SIGKILL')
       const task = join(root, 't1')
       expect(valuesIn(task)).toEqual(valuesIn(join(task, '..data')))
@@ -397,8 +397,7 @@ const KILLED = `
 import { spawnSync } from 'node:child_process'
 import fs, { readdirSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
-import { Secret } from './index.js'
-import { openTmpfsMount } from './node/internal.js'
+${MOUNT_IMPORTS}
 const [root, last] = process.argv.slice(2)
 const filesOf = (values) => Object.entries(values).map(([name, text]) =>
   ({ name, uid: null, gid: null, mode: name === 'open' ? 0o444 : 0o400, value: new Secret(Buffer.from(text)) }))

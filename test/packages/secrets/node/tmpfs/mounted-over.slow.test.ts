@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { compiled } from '../../../../blocks/worker/as-ordinary-user.ts'
 import { requires } from '../../../../support/probes.ts'
 import { tempDir } from '../../../../support/temp-dir.ts'
+import { MOUNT_IMPORTS } from './mount-imports.ts'
 
 const UNSHARE = ['--mount', '--propagation', 'private']
 
@@ -17,8 +17,7 @@ const SCRIPT = `
 import { execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { Secret } from './index.js'
-import { openTmpfsMount } from './node/internal.js'
+${MOUNT_IMPORTS}
 const { signal } = new AbortController()
 const sh = (script, ...args) => execFileSync('sh', ['-euc', script, 'sh', ...args], { encoding: 'utf8' })
 const filesOf = (text) => ['a', 'b'].map((name) => ({ name, uid: null, gid: null, mode: 0o400, value: new Secret(Buffer.from(text)) }))
@@ -62,11 +61,11 @@ it(
   'a mount writes and wipes nothing outside its verified tmpfs, whatever is mounted over it later',
   requires('mount'),
   () => {
-    const directory = compiled()
-    writeFileSync(join(directory, 'main.js'), SCRIPT)
+    const directory = tempDir()
+    writeFileSync(join(directory, 'main.mjs'), SCRIPT)
     const { stdout, stderr } = spawnSync(
       'unshare',
-      [...UNSHARE, process.execPath, join(directory, 'main.js'), tempDir()],
+      [...UNSHARE, process.execPath, join(directory, 'main.mjs'), tempDir()],
       { encoding: 'utf8' },
     )
     expect(stderr).toBe('')

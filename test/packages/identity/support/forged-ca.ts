@@ -1,17 +1,12 @@
-import { createNodeKey } from 'leastwise/identity/node'
-import { type Certificate, parseCertificate, type Signer } from 'leastwise/identity/parts'
+import { type Certificate, parseCertificate, type Signer } from 'leastwise/identity'
 import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
-import {
-  authorityKeyId,
-  CA,
-  CN,
-  type ForgedExtension,
-  type Forgery,
-  forge,
-  forgeName,
-  subjectKeyId,
-} from '../../../packages/identity/support/forge.ts'
-import { DAY_MS, keyId, NOW } from './external-support.ts'
+import { createNodeKey } from '../../../../packages/identity/src/node/signer.ts'
+import { authorityKeyId, CA, CN, type ForgedExtension, type Forgery, forge, forgeName, subjectKeyId } from './forge.ts'
+import { keyId } from './forged-names.ts'
+
+/** The time around which the forged certificates are valid. */
+export const FORGED_AT = Date.UTC(2026, 10, 21, 12, 0, 20)
+const DAY_MS = 86_400_000
 
 export interface ForgedCa {
   readonly certificate: Certificate
@@ -39,7 +34,7 @@ const keys: Signer[] = []
 export const keyOf = (number: number): Signer => (keys[number] ??= createNodeKey())
 export const nameOf = (number: number): Uint8Array => forgeName([CN, `ca-${number}`])
 
-/** The CA `number`, signed by the CA `issuer`, and valid around `NOW`. A number decides name, key and key identifier. */
+/** The CA `number`, signed by the CA `issuer`, and valid around `FORGED_AT`. A number decides name, key and key identifier. */
 export async function forgedCa(
   number: number,
   { has, lacks, ...fields }: Flaw = {},
@@ -51,8 +46,8 @@ export async function forgedCa(
     publicKey: keyOf(number).publicKey,
     issuer: nameOf(issuer),
     signer: keyOf(issuer),
-    notBefore: NOW - DAY_MS,
-    notAfter: NOW + 1000 * DAY_MS,
+    notBefore: FORGED_AT - DAY_MS,
+    notAfter: FORGED_AT + 1000 * DAY_MS,
     extensions: [...proper.filter(({ type }) => type !== lacks && type !== has?.type), ...(has ? [has] : [])],
     ...fields,
   })

@@ -1,7 +1,6 @@
 import { inspect } from 'node:util'
 import * as fc from 'fast-check'
-import { nodeCipherSuite as suite } from 'leastwise/raftlog/node'
-import { clearWrapper, RaftLogError, unlockKeyWrapper } from 'leastwise/raftlog/parts'
+import { clearWrapper, RaftLogError, unlockKeyWrapper } from 'leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { createDek, dekId } from '../../../../packages/raftlog/src/format/data-key.ts'
 import {
@@ -11,8 +10,9 @@ import {
   type OpenKeyring,
   openKeyring,
 } from '../../../../packages/raftlog/src/keys/keyring.ts'
+import { nodeCipherSuite as suite } from '../../../../packages/raftlog/src/node/cipher-suite.ts'
+import { contains } from '../../../support/contains.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
-import { contains } from '../support/log-support.ts'
 import { wrapKeyring } from '../support/stored-forms.ts'
 
 const random = seededRandom(11)
