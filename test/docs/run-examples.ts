@@ -43,7 +43,7 @@ export function describeExamples({ folders, pages, pagesInOrder, calls, withPeer
   // Below `dist`, which every other tool already leaves alone, and inside the repository, so that imports resolve.
   const directory = join(ROOT, `test/dist/readme-blocks-${process.pid}`)
   const inPages = examplesInPages(ROOT, pages)
-  const inComments = examplesInComments(ROOT, folders)
+  const inComments = examplesInComments(ROOT, [...folders])
   const examples = [...inPages, ...inComments].map((example) => ({ ...example, file: join(directory, example.file) }))
   const pageFiles = pagesInOrder.flatMap((page) => filesOfPage(ROOT, page))
   const compiled = [...examples, ...pageFiles.map(({ file, text }) => ({ file: join(directory, file), text }))]

@@ -27,6 +27,7 @@ export type { FileFacts, Files, HeldDirectory, OpenFile, ReadFile } from '@least
 export { type KeyFile, type KeyFileOptions, openKeyFile } from '@leastwise/mtls/key-file/key-file.ts'
 export type { KeyFileContent, KeyFileFacts } from '@leastwise/mtls/key-file/key-file-content.ts'
 export type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
+export type { ListenAddress } from '@leastwise/mtls/listen-address.ts'
 export {
   type Connection,
   type ConnectionRegistry,
@@ -72,5 +73,4 @@ export type { AlpnProtocol, ManagerServerName, TlsIdentity } from '@leastwise/mt
 export type { UndiciModule } from '@leastwise/mtls/tls/undici-agents.ts'
 export type { WebCryptoKey } from '@leastwise/server/ca/ca-root.ts'
 export type { X509Input } from '@leastwise/server/protocol/given-files.ts'
-export type { ListenAddress } from '@leastwise/mtls/listen-address.ts'
 export * from './identity-node.ts'

@@ -14,7 +14,6 @@ import {
   systemPorts,
 } from 'leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { BINDS_NAMES, forgedCa } from '../../packages/identity/support/forged-ca.ts'
 import {
   HOST,
   type HostPair,
@@ -27,6 +26,7 @@ import {
 } from '../../blocks/machine/hosts/support.ts'
 import { DOWN, openServer } from '../../blocks/machine/protocol/support.ts'
 import { newCsr } from '../../blocks/machine/support.ts'
+import { BINDS_NAMES, forgedCa } from '../../packages/identity/support/forged-ca.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { formerRelease, lacksFormerRelease } from '../support/former-release.ts'
 import { freePort } from '../support/free-port.ts'

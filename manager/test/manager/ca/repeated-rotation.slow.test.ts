@@ -1,7 +1,7 @@
 import { exportPrivateKey } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { forgedCa } from '../../../../test/packages/identity/support/forged-ca.ts'
 import { basicConstraints } from '../../../../test/packages/identity/support/forge.ts'
+import { forgedCa } from '../../../../test/packages/identity/support/forged-ca.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { testStore } from '../../../../test/support/test-store.ts'
 import { createOwnCa } from '../../cluster/support/own-ca.ts'
