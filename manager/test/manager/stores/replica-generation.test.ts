@@ -1,4 +1,4 @@
-import { systemClock } from 'leastwise/identity/node'
+import { systemClock } from '@leastwise/base/node/clock.ts'
 import { memoryLog } from 'leastwise/raftlog'
 import { expect, it, vi } from 'vitest'
 import { EVENT_GENERATION } from '../../../packages/manager/src/state/event-generation.ts'
