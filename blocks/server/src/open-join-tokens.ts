@@ -1,5 +1,5 @@
-// `openJoinTokens` stores the token registry, whose rules are in `../registry`. It stores only the hash of a token's
-// secret. Each use is decided and counted in one commit, so racing machines never exceed the uses of a token.
+// `openJoinTokens` stores the token registry, whose rules are in the package `tokens`. It stores only the hash of a
+// token's secret. Each use is decided and counted in one commit, so racing machines never exceed the uses of a token.
 //
 // A token also names the cluster's root certificates, the trust bundle, by their hash. It is valid only for those
 // roots.

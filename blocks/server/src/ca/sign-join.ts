@@ -61,8 +61,8 @@ export function createSignJoin(log: CaLog, certifier: Certifier, joins: RunningJ
     const tokenId = join?.tokenId ?? request.tokenId
     const csrText = join?.csrText ?? textAsGiven(givenCsr, csr)
 
+    // Points 1 and 2: `signAndStore` runs this before it signs, and again inside its commit.
     const check = (state: CaState): undefined => {
-      // Points 1 and 2.
       join?.checkToken()
       // The thief of an old disk image could repeat the first request of a node that has another key by now.
       if (tokenId !== undefined) checkKeyNotReplaced(state, { nodeId, tokenId, csr, csrText })

@@ -14,6 +14,7 @@ export type SignRenewal = (csr: Csr, grant: CaGrant, conditions: Conditions) => 
 export function createSignRenewal(certifier: Certifier, restoreWarning: RestoreWarning): SignRenewal {
   return async (csr, grant, conditions) => {
     const request = await certifier.verify(csr, grant)
+    // The verified identity of a peer can serve as its grant.
     // This warns if the CA has no record of the certificate that the node has shown, as after a restore.
     if (isPeer(grant)) await restoreWarning.notice(grant)
     const certificate = await certifier.signAndStore({ ...request, ...conditions })
