@@ -24,8 +24,8 @@ describePeer('a process with global-agent', needs('openssl'), () => {
       const cwd = tempDir()
       await installPackages(cwd, [`global-agent@${version}`])
       symlinkSync(
-        resolve(import.meta.dirname, '../../../../node_modules/@leastwise'),
-        join(cwd, 'node_modules/@leastwise'),
+        resolve(import.meta.dirname, '../../../../node_modules/leastwise'),
+        join(cwd, 'node_modules/leastwise'),
       )
       copyFileSync(join(import.meta.dirname, '../support/under-global-agent.mjs'), join(cwd, 'main.mjs'))
       await openssl(...CERTIFICATE.split(' '), '-keyout', join(cwd, 'key.pem'), '-out', join(cwd, 'cert.pem'))
