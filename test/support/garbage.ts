@@ -14,11 +14,15 @@ export async function isCollected(object: WeakRef<object>): Promise<boolean> {
   return object.deref() === undefined
 }
 
+/** Buffers are freed in the background, so a second collection waits for the first. */
+export function collectGarbage(): void {
+  collect()
+  collect()
+}
+
 /** The bytes of heap and buffers that are in use after a full collection. */
 export function heldBytes(): number {
-  // Buffers are freed in the background; the second collection waits for the first.
-  collect()
-  collect()
+  collectGarbage()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return heapUsed + arrayBuffers
 }

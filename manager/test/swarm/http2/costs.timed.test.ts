@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { block, frame } from '../../../../test/support/broken-frames.ts'
-import { isCollected } from '../../../../test/support/garbage.ts'
+import { collectGarbage } from '../../../../test/support/garbage.ts'
 import { until } from '../../../../test/support/until.ts'
 import { open } from './forms.ts'
 import { BUNDLE, CALLERS, FETCH, openManager } from './open-manager.ts'
@@ -54,9 +54,10 @@ const FLOODS: Readonly<Record<string, (id: number) => Buffer>> = {
   calls: (id) => callOf(id, BUNDLE),
 }
 
-/** Memory in use, in bytes. */
+/** Memory in use, in bytes. It includes what the sessions of `node:http2` hold outside buffers. */
 async function heldBytes(): Promise<number> {
-  await isCollected(new WeakRef({}))
+  await new Promise(setImmediate)
+  collectGarbage()
   const { heapUsed, external } = process.memoryUsage()
   return heapUsed + external
 }
