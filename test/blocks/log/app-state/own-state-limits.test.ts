@@ -4,7 +4,9 @@ import { AppState } from '@leastwise/log/app-state/own-state.ts'
 import { decodePlainDataListItems } from '@leastwise/log/app-state/plain-data.ts'
 import { parseVersionedDeciders } from '@leastwise/log/app-state/rules.ts'
 import { memoryLog, RaftLogError } from 'leastwise/raftlog/parts'
+import { secretCatalogue } from 'leastwise/secrets'
 import { describe, expect, it, vi } from 'vitest'
+import { fieldNamesOf } from '../../../../blocks/log/src/app-state/initial-fields.ts'
 import { MAX_CHECK_BUDGET_BYTES, MutationGuard } from '../../../../blocks/log/src/app-state/mutation-guard.ts'
 import { parseTagged, stringifyTagged } from '../../../../blocks/log/src/app-state/tagged-json.ts'
 
@@ -38,6 +40,22 @@ describe('the state of an application', () => {
   it('cannot be read by its own evolve', () => {
     const state: AppState = stateWith(() => state.liveAt('read', StateHistory.EMPTY))
     expect(() => state.accept('append', StateHistory.EMPTY, ['a'], 1000)).toThrow('evolve cannot use its own state')
+  })
+
+  it('is not rebuilt after an event that changes it in place', () => {
+    const evolve = vi.fn((counter: { sum: number }, amount: number) =>
+      Object.assign(counter, { sum: counter.sum + amount }),
+    )
+    const rules = parseVersionedDeciders('open', { initial: { sum: 0 }, evolve })
+    const state = new AppState({ name: 'the state', Refusal: RaftLogError, rules })
+    const first = state.accept('append', StateHistory.EMPTY, [1], 1000)
+    const second = state.accept('append', first.after, [2], 1000)
+    expect(second.value).toEqual({ sum: 3 })
+    expect(evolve).toHaveBeenCalledTimes(2)
+  })
+
+  it('has no named fields if it is opaque, as the catalogue of secrets is', () => {
+    expect([{ sum: 0 }, secretCatalogue.initial].map(fieldNamesOf)).toEqual([['sum'], undefined])
   })
 
   it('is not searched for mutations beyond the budget', () => {

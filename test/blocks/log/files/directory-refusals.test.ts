@@ -61,3 +61,18 @@ describe('a log does not open with a segment', () => {
     await expect(openOn(disk)).rejects.toThrow('does not match its header')
   })
 })
+
+it('a log that has lost an installed snapshot does not return to its former entries', async () => {
+  const disk = crashDisk()
+  const data = Uint8Array.of(1)
+  await using log = await createOn(disk)
+  await log.append([data, data, data])
+  const formerFiles = [...disk.contents].map(([name, { bytes }]) => [name, Uint8Array.from(bytes)] as const)
+  await log.installSnapshot({ index: 9n, term: 1n, data })
+  await log.append([data])
+
+  const damaged = disk.afterCrash('kept', 0)
+  for (const name of [...damaged.contents.keys()].filter((each) => each.includes('snap'))) damaged.erase(name)
+  for (const [name, bytes] of formerFiles) damaged.put(name, bytes)
+  await expect(openOn(damaged)).rejects.toThrow('the snapshot before the last segment is missing')
+})

@@ -3,8 +3,11 @@ import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { openRaftStorage } from 'leastwise/raftlog/node'
+import { createRaftStorage } from 'leastwise/raftlog/parts'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
+import { crashDisk } from '../support/crash-disk.ts'
+import { createOn } from '../support/log-support.ts'
 
 const ENTRY_BYTES = 300_000
 
@@ -21,6 +24,15 @@ it.each([
   expect(largestFileBytes()).toBeGreaterThan(ENTRY_BYTES)
   await storage.compact(1)
   expect(largestFileBytes()).toBeLessThan(ENTRY_BYTES)
+})
+
+it('a refused compaction writes nothing', async () => {
+  const disk = crashDisk()
+  await using storage = await createRaftStorage(await createOn(disk))
+  await storage.save({ entries: [{ index: 1, term: 1, data: Uint8Array.of(0) }] })
+  const writes = disk.calls()
+  await expect(storage.compact(1)).rejects.toThrow('call saveSnapshot first')
+  expect(disk.calls()).toBe(writes)
 })
 
 it('a logged storage shows neither its snapshot nor its entries', async () => {

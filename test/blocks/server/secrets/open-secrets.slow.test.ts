@@ -96,6 +96,7 @@ describe('openSecrets', () => {
     const grant = async (change: object) => await secrets.grant({ taskId: 't', nodeId, files: { db: 'db' }, ...change })
     for (const change of [{ files: ['db'] }, { files: new Map() }, { files: { db: 1 } }, { zone: 'pay' }])
       await expect(grant(change)).rejects.toThrow(TypeError)
+    await expect(grant({ files: null })).rejects.toThrow('an object from file names to names of secrets')
     for (const name of ['../db', '..data', ''])
       await expect(grant({ files: { [name]: 'db' } })).rejects.toThrowCode('REFERENCE_INVALID')
     await expect(grant({ taskId: '../t' })).rejects.toThrowCode('ID_INVALID')

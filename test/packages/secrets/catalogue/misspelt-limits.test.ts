@@ -72,5 +72,7 @@ it.each(['t1\n', ' t1', ''])('each release refuses the id %j, which no grant can
   expect(() => run({ type: 'release-node', nodeId: id }, state)).toThrowCode('ID_INVALID')
   expect(() => createHold().release(id)).toThrowCode('ID_INVALID')
   await expect(withdraw(memoryMount(), id)).rejects.toThrowCode('ID_INVALID')
+  const ownMount = { ...memoryMount(), withdraw: async () => expect.unreachable() }
+  await expect(withdraw(ownMount, id)).rejects.toThrowCode('ID_INVALID')
   await expect(memoryMount().withdraw(id)).rejects.toThrowCode('ID_INVALID')
 })
