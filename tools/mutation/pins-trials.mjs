@@ -1,12 +1,21 @@
 // Runs the trials of `npm run test:mutation`. Each trial is a generated test file, so one process loads the packages for many.
 import { createWriteStream, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import { startVitest } from 'vitest/node'
 import { ROOT } from './pins-records.mjs'
 
 const OUTPUT = join(ROOT, '.leastwise', 'pins')
 /** A trial counts as endless after this time, and ten times the recorded time of its tests. */
 const HANG_MS = 120_000
+
+/** `test/` mirrors the sources. A test in the check's own folder is more likely to notice it, so it may cost more. */
+const OWN_FOLDER_FACTOR = 5
+
+function costOf({ check, record, ms }) {
+  const [source] = check.split(' ')
+  const folder = posix.dirname(source.replace('/src/', '/'))
+  return record.file.includes(`/${folder}/`) ? ms / OWN_FOLDER_FACTOR : ms
+}
 
 /** The trials of a check that are still to do, the cheapest first. */
 function trialsOf(check, records) {
@@ -22,7 +31,7 @@ function trialsOf(check, records) {
       const ms = firing.reduce((sum, test) => sum + test.ms, record.setupMs)
       return [{ check, record, tests: firing.map(({ name }) => name), ms }]
     })
-    .sort((one, other) => one.ms - other.ms)
+    .sort((one, other) => costOf(one) - costOf(other))
 }
 
 function writeTrial({ check, record, tests }, number, folder) {
