@@ -8,6 +8,7 @@ import { secretCatalogue } from 'leastwise/secrets'
 import { describe, expect, it, vi } from 'vitest'
 import { fieldNamesOf } from '../../../../blocks/log/src/app-state/initial-fields.ts'
 import { MAX_CHECK_BUDGET_BYTES, MutationGuard } from '../../../../blocks/log/src/app-state/mutation-guard.ts'
+import { mayBeConstant } from '../../../../blocks/log/src/app-state/shared-objects.ts'
 import { parseTagged, stringifyTagged } from '../../../../blocks/log/src/app-state/tagged-json.ts'
 
 describe('plain data', () => {
@@ -42,16 +43,9 @@ describe('the state of an application', () => {
     expect(() => state.accept('append', StateHistory.EMPTY, ['a'], 1000)).toThrow('evolve cannot use its own state')
   })
 
-  it('is not rebuilt after an event that changes it in place', () => {
-    const evolve = vi.fn((counter: { sum: number }, amount: number) =>
-      Object.assign(counter, { sum: counter.sum + amount }),
-    )
-    const rules = parseVersionedDeciders('open', { initial: { sum: 0 }, evolve })
-    const state = new AppState({ name: 'the state', Refusal: RaftLogError, rules })
-    const first = state.accept('append', StateHistory.EMPTY, [1], 1000)
-    const second = state.accept('append', first.after, [2], 1000)
-    expect(second.value).toEqual({ sum: 3 })
-    expect(evolve).toHaveBeenCalledTimes(2)
+  it('is no constant of the application if an event has changed it in place', () => {
+    const counter = { sum: 1 }
+    expect([counter, { sum: 0 }].map((former) => mayBeConstant(counter, former))).toEqual([false, true])
   })
 
   it('has no named fields if it is opaque, as the catalogue of secrets is', () => {
