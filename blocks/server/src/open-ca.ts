@@ -17,7 +17,7 @@ import { type CaLog, openCaLog } from './ca/ca-log.ts'
 import { type CaPublisher, createCaPublisher } from './ca/ca-publisher.ts'
 import { createRenew } from './ca/ca-renew.ts'
 import { createRestoreWarning, type RestoreWarning } from './ca/ca-restore-warning.ts'
-import { type CaRootOptions, prepareRoot } from './ca/ca-root.ts'
+import { type CaRootOptions, isReadableInDumps, prepareRoot } from './ca/ca-root.ts'
 import { createRootWarnings } from './ca/ca-root-warnings.ts'
 import { decideManualEnd, targetOf } from './ca/ca-rotation.ts'
 import { DEFAULT_SETTINGS } from './ca/ca-settings.ts'
@@ -142,7 +142,7 @@ async function bootstrapCa(block: Block, options: CaRootOptions, lifetimeMs: num
   if (options.external !== undefined && options.root === undefined) throw new TypeError('openCa: external needs root')
   // This calls `selfSignedRoot`, unless the application brings a root.
   const { certificate, privateKey, signer } = await prepareRoot(options, { now: block.clock.now(), lifetimeMs })
-  if (privateKey !== null && block.isInDatabase && block.wrapper() === null)
+  if (privateKey !== null && isReadableInDumps(block))
     throw new TypeError(
       "openCa: a new CA in a database needs unlockKey, or each dump would have the root's key; create one with generateUnlockKey",
     )
@@ -210,7 +210,7 @@ interface CaParts {
 
 /** Returns the object that the application gets. Its methods read their arguments, and call the parts. */
 function createPublicCa(parts: CaParts): OpenCa {
-  const { block, options, lifetimeMs, log, issuers, publisher, warnOfRoots } = parts
+  const { block, options, lifetimeMs, log, publisher, warnOfRoots } = parts
   const { signJoin, renewPeer, renew, signHost } = parts.signing
   const { emit } = block
   return {
@@ -238,7 +238,7 @@ function createPublicCa(parts: CaParts): OpenCa {
     ...createNodeMethods(log, lifetimeMs, emit),
     rotateRoot: async (givenRotation = {}) => {
       const rotation = readRotationOptions(givenRotation)
-      const hasStarted = await rotateRoot(log, issuers, options, rotation)
+      const hasStarted = await rotateRoot(parts, rotation)
       if (hasStarted) emit?.({ event: 'changed', operation: 'root/rotate', targets: [] })
       await warnOfRoots()
     },

@@ -35,6 +35,11 @@ describe('identity.tls', () => {
     expect(() => me.tls()).toThrowCode('ALREADY_CLOSED')
   })
 
+  it.each([undefined, null, ''])('refuses %j as ca, with which Node would trust the public CAs', async (ca) => {
+    const me = closedAtEnd(await openIdentity(machineOptions(await memoryCa())))
+    expect(() => me.tls({ ca })).toThrow('identity.tls: ca is empty')
+  })
+
   it('gives the getters to a clone of the same prototype, which can still take another certificate', async () => {
     const me = closedAtEnd(await openIdentity(machineOptions(await memoryCa())))
     const options = me.tls({ servername: 'db' })

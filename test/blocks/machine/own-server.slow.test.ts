@@ -140,3 +140,8 @@ it('peerOf takes the arguments of map, and refuses a lost or surplus limit', asy
   for (const given of [[undefined], [0], [{}], [{ role: 'worker', zone: undefined }], ['worker', 'pay']])
     expect(() => callWith(me.peerOf, request, ...given)).toThrow(TypeError)
 })
+
+it('clientOptions refuses a limit in a second argument', async () => {
+  const { me } = await openServer()
+  expect(() => callWith(me.clientOptions, { role: 'worker' }, { zone: 'pay' })).toThrow('one argument too many')
+})

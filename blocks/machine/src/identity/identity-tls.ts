@@ -8,7 +8,7 @@
 
 import type { Agent } from 'node:https'
 import type { TLSSocket } from 'node:tls'
-import { readField, runAll } from '@leastwise/base'
+import { checkNoSurplusArgument, readField, runAll } from '@leastwise/base'
 import { roleName } from '@leastwise/identity/certificate/node-identity.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { atTime } from '@leastwise/identity/helpers/duration.ts'
@@ -220,8 +220,9 @@ export function createIdentityTls(
     dialer,
     grpcAndFetch: { ...createIdentityClients(dialer, block.checkOpen), serveGrpc },
     serverOptions,
-    clientOptions: (server?: PeerLimits) => {
+    clientOptions: (server?: PeerLimits, ...surplus: readonly unknown[]) => {
       block.checkOpen()
+      checkNoSurplusArgument('identity.clientOptions', surplus)
       const wantedServer = readWantedServer('identity.clientOptions', server)
       const agent = agentFor(poolKeyOf(wantedServer), () => hotAgent(hot, checksFor(wantedServer)).agent)
       return { ...refuseOtherAgents(), agent }

@@ -45,6 +45,8 @@ export function withCurrentCertificate<Options extends object>(
 ): CurrentCertificate & Options {
   checkArgument('identity.tls', 'options', options, OBJECT)
   checkAwaited('identity.tls: options', options)
+  if (Object.hasOwn(options, 'ca') && !Reflect.get(options, 'ca'))
+    throw new TypeError('identity.tls: ca is empty; give the root of the server, or omit ca to trust the public CAs')
   const read = (part: Part): Buffer | string => {
     const pem = ((current()?.[part] ?? '') as Buffer | string).toString()
     // Node throws for an empty buffer, and takes an empty string for no key.

@@ -38,6 +38,8 @@ const PLACES_OF_CHECKS = {
   nodeId: 'the second argument',
   checkServerIdentity: 'the option connect',
   crl: 'the option connect',
+  authorize: 'a checkServerIdentity in the option connect',
+  tls: 'the option connect',
 }
 
 function refuseMisplacedChecks(call: string, options: DispatcherOptions): void {

@@ -1,6 +1,7 @@
 // Creates a root for `openCa`, or imports the application's. A key is stored only if it was made here or given as PEM
 // or DER. A `Signer` or a `CryptoKey` stays with the application, so the stored state then has no key of that root.
 
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import { checkArgument, copySettings, equalBytes, isBytes } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import type { ExternalCaOptions } from '@leastwise/external/ca/connect-external-ca.ts'
@@ -153,3 +154,6 @@ export async function prepareRoot(
     signer,
   }
 }
+
+/** Whether each dump of a database would show a key that the CA stores, because no unlock key encrypts it. */
+export const isReadableInDumps = (block: Block): boolean => block.isInDatabase && block.wrapper() === null

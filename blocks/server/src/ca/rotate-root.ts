@@ -12,11 +12,12 @@ import { MAX_CHAIN_CERTIFICATES } from '@leastwise/identity/verifying/chain.ts'
 import { valuesOf } from '@leastwise/membership/collections/sharded-map.ts'
 import { EVICTION_MARGIN_MS } from '@leastwise/membership/membership/membership.ts'
 import { checkIssuerPermitsRoles } from '@leastwise/membership/rotation/permitted-roles.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import { authorityOf, type CaState } from './ca-events.ts'
 import { type Issuer, type Issuers, tryExternalCa } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 import { zoneOf } from './ca-nodes.ts'
-import { type CaRootOptions, isKeyFile, prepareRoot, readRoot } from './ca-root.ts'
+import { type CaRootOptions, isKeyFile, isReadableInDumps, prepareRoot, readRoot } from './ca-root.ts'
 import { decideRotationStart, isExposed, markExposed, targetOf } from './ca-rotation.ts'
 
 type Rotation = CaRootOptions & { readonly exposed?: boolean }
@@ -92,13 +93,17 @@ function startTimeOf(currentIssuer: Issuer, newRoot: string, now: number, backda
   return Math.max(backdatedTime, parseCertificate(newRoot).notBefore)
 }
 
+interface RotationParts {
+  readonly block: Block
+  readonly log: CaLog
+  readonly issuers: Issuers
+  /** The options of `openCa`. */
+  readonly options: CaRootOptions
+}
+
 /** Returns whether this call has started a rotation. */
-export async function rotateRoot(
-  log: CaLog,
-  issuers: Issuers,
-  caOptions: CaRootOptions,
-  givenRotation: Rotation,
-): Promise<boolean> {
+export async function rotateRoot(parts: RotationParts, givenRotation: Rotation): Promise<boolean> {
+  const { block, log, issuers, options: caOptions } = parts
   const { exposed = false } = givenRotation
   const wantedRoot = givenRotation.root === undefined ? null : readRoot(givenRotation.root).pem
   const state = await log.sync()
@@ -123,6 +128,11 @@ export async function rotateRoot(
     commonName: `swarm-ca-${rotationCount + 2}`,
   }
   const { signer, ...root } = await prepareRoot({ ...providers, ...givenRotation }, newRootTerms)
+  // A CA that has its key in such a database already must still be able to replace that key.
+  if (root.privateKey !== null && lacksStoredKey(state) && isReadableInDumps(block))
+    throw new TypeError(
+      "ca.rotateRoot: each dump of the database would have the new root's key; call ca.lock with an unlockKey first",
+    )
   if (exposed) checkUnusedKey(state, root.certificate)
   // Without a signer, an external CA has the key. A trial signature finds a wrong setting before anything is stored.
   if (signer === null) await tryExternalCa(caOptions, root.certificate, issuers.lifetimeMs, now)
@@ -156,6 +166,6 @@ export async function rotateRoot(
   // Another process may have started a rotation first. That is enough, unless this call wants another root or has
   // `exposed`. In those two cases, the call begins again, so that `compareWithState` judges the other rotation.
   const hasOtherTarget = wantedRoot !== null && stateAfter.roots.every(({ certificate }) => certificate !== wantedRoot)
-  if (hasOtherTarget || (!hasStarted && exposed)) return await rotateRoot(log, issuers, caOptions, givenRotation)
+  if (hasOtherTarget || (!hasStarted && exposed)) return await rotateRoot(parts, givenRotation)
   return hasStarted
 }

@@ -42,6 +42,8 @@ describe('a dispatcher of undici', () => {
     ['nodeId', 'zzgzrbtkkntr2qw5vkdr57omt', 'the second argument'],
     ['checkServerIdentity', () => new Error('not pinned'), 'the option connect'],
     ['crl', 'a list', 'the option connect'],
+    ['authorize', () => false, 'a checkServerIdentity in the option connect'],
+    ['tls', { crl: 'a list' }, 'the option connect'],
   ])('refuses the check %s among the options of undici, which would ignore it', (name, value, place) => {
     expect(() => agentOf(undici, { [name]: value })).toThrow(`${name}; move it into ${place}`)
   })

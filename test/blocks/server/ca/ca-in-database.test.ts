@@ -1,5 +1,5 @@
-// A new CA does not store its root's key unencrypted in a ready-made database store.
-import { createNodeKey, openCa, type SqliteHandle, sqliteStore } from 'leastwise/identity/node'
+// A CA does not begin to store its root's key unencrypted in a ready-made database store.
+import { createNodeKey, exportPrivateKey, openCa, type SqliteHandle, sqliteStore } from 'leastwise/identity/node'
 import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 
@@ -21,10 +21,24 @@ describe('a CA in a database', () => {
     expect(await ca.nodes()).toEqual([])
   })
 
-  it('opens if it was stored without an unlock key', async () => {
+  it('stores its first key in a rotation only after it is locked', async () => {
+    await using ca = await openCa({ store: newStore(), key: createNodeKey() })
+    const key = exportPrivateKey(createNodeKey())
+    await expect(ca.rotateRoot({ key })).rejects.toThrow('call ca.lock with an unlockKey first')
+    expect(ca.nextRoot).toBeNull()
+    const formerRoot = ca.trustBundle
+    await ca.lock({ unlockKey: generateUnlockKey() })
+    await ca.rotateRoot({ key })
+    expect(ca.nextRoot ?? ca.trustBundle).not.toBe(formerRoot)
+  })
+
+  it('opens, and rotates its root, if it was stored without an unlock key', async () => {
     const store = newStore()
     await using first = await openCa({ store: { read: store.read, append: store.append } })
     await using second = await openCa({ store })
     expect(second.clusterId).toBe(first.clusterId)
+    const formerRoot = second.trustBundle
+    await second.rotateRoot()
+    expect(second.nextRoot ?? second.trustBundle).not.toBe(formerRoot)
   })
 })
