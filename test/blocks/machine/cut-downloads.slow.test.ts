@@ -1,6 +1,8 @@
 // After a cut without an error, undici returns a partial body as complete, and throws in an event handler.
 import { once } from 'node:events'
 import { createSecureServer } from 'node:http2'
+import { createServer, get } from 'node:https'
+import { text } from 'node:stream/consumers'
 import { type TLSSocket } from 'node:tls'
 import { memoryStore, openIdentity, systemClock } from 'leastwise/identity/node'
 import { createConnectionRegistry, hotDispatcher, hotTls, serverContextOptions } from 'leastwise/identity/node/parts'
@@ -9,7 +11,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { endWithCertificate } from '../../../blocks/mtls/src/tls/end-with-certificate.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { download, H2, overHttp2, withoutLength } from './download-support.ts'
-import { closedAtEnd, machineOptions, memoryCa, testMachine } from './support.ts'
+import { closedAtEnd, listen, machineOptions, memoryCa, testMachine } from './support.ts'
 
 const CUT = 'UND_ERR_SOCKET'
 
@@ -80,4 +82,17 @@ it('undici does not connect again to a server that a registry refuses in the han
   const { dispatcher } = hotDispatcher(hot, (connect) => new undici.Agent({ connect }))
   await expect(download(withoutLength(serverContextOptions(node)), dispatcher)).rejects.toThrow()
   expect(authorize).toHaveBeenCalledOnce()
+})
+
+it('a request of node:https that has its whole response gets no error when its identity closes', async () => {
+  const { me, worker } = await managerAndWorker()
+  const server = createServer(me.serverOptions(), (_, response) => response.setHeader('connection', 'close').end('all'))
+  const onError = vi.fn()
+  const request = get(await listen(server), worker.clientOptions()).on('error', onError)
+  const [response] = await once(request, 'response')
+  expect(await text(response)).toBe('all')
+  const closed = new Promise((resolve) => request.on('close', resolve))
+  await worker.close()
+  await closed
+  expect(onError).not.toHaveBeenCalled()
 })

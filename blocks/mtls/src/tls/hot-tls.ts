@@ -214,10 +214,16 @@ function planEndAtExpiry({ drains, connections }: SharedTls, socket: TLSSocket, 
   if (peerExpiry !== undefined || drains) endWithCertificate(socket, peerNotAfter, systemClock.now, plan)
 }
 
-/** Destroys a connection. A client's connection fails with `reason`, unless it uses HTTP/2. */
+/** Whether the request of `node:https` on this connection has its whole response. Node has no public member for that. */
+const hasWholeResponse = (connection: Duplex): boolean =>
+  (connection as { _httpMessage?: { res?: { complete: boolean } | null } | null })._httpMessage?.res?.complete === true
+
+/** Destroys a connection. A client's connection fails with `reason`, unless it uses HTTP/2 or has its response. */
 function cutWithReason(connection: Duplex, reason: Error, isClient: boolean): void {
   // gRPC would report an error of the socket as `INTERNAL`, which clients do not retry.
-  const getsReason = isClient && Reflect.get(connection, 'alpnProtocol') !== 'h2'
+  const isHttp2 = Reflect.get(connection, 'alpnProtocol') === 'h2'
+  // After its response, a request may have no listener for errors any more.
+  const getsReason = isClient && !isHttp2 && !hasWholeResponse(connection)
   // A socket that was handed to the application, as after an upgrade, may have no listener for errors.
   connection.on('error', () => undefined)
   if (getsReason) connection.destroy(reason)
