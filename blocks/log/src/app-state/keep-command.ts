@@ -49,7 +49,8 @@ class CommandCopy<Command> {
     this.#sharedFields = plainClassOf(Object(command) as object) === 'Object' ? [] : undefined
     this.#copy = copyAll(command, this.#sharedFields, false, this.#copiesBySource)
     for (const [source, copy] of this.#copiesBySource) {
-      if (copy === source) continue
+      // An instance of a class has no copy. If it is the command itself, its fields are watched anyway.
+      if (copy === source && source !== command) continue
       const noteGetter = (): unknown => this.#sourcesWithGetter.add(source)
       if (isBinary(source)) this.#binarySources.push(source)
       else this.#membersBySource.set(source, membersOf(source, noteGetter))

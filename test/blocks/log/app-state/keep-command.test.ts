@@ -97,6 +97,22 @@ it.each([false, true])(
   },
 )
 
+it('refuses a decide that changes a command of a class, and passes one that only reads it', () => {
+  class Claim {
+    hasWon = false
+    get isOpen() {
+      return !this.hasWon
+    }
+    win() {
+      this.hasWon = true
+    }
+  }
+  const claim = new Claim()
+  const withCommand = keepCommand(claim)
+  expect(withCommand((given) => [given === claim, given.isOpen])).toEqual([true, true])
+  expect(() => withCommand((given) => given.win())).toThrow('decide has changed its command')
+})
+
 it('an unchanged object with inherited fields keeps its identity', () => {
   const user = Object.create({ role: 'guest' }) as object
   expect(keep({ user })().user).toBe(user)
