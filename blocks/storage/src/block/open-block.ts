@@ -319,7 +319,7 @@ export async function openBlock<Opened>(
       Refusal,
       emit,
       store,
-      isInDatabase: store !== null && Object.hasOwn(store, IN_DATABASE),
+      isInDatabase: store !== null && IN_DATABASE in store,
       place: directory,
       stateFile: held.stateFile,
       hasLock: held.hasLock,
