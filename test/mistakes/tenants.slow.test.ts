@@ -2,8 +2,10 @@
 import { once } from 'node:events'
 import { realpathSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { Worker } from 'node:worker_threads'
 import { memoryStore, openCa } from 'leastwise/identity/node'
+import { openJournal } from 'leastwise/raftlog/node'
 import { openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { listBlocksToHide, warnOfExposedFiles } from '../../blocks/worker/src/isolation/exposed-files.ts'
@@ -93,3 +95,25 @@ it(
     expect(ofKeys()).toEqual([expect.stringContaining(directory)])
   },
 )
+
+it('a program that names the directory of a block also sees the journal inside it', requires('POSIX'), async () => {
+  const directory = realpathSync(tempDir())
+  await using _ca = await openCa({ directory })
+  await using _jobs = await openJournal({
+    directory: join(directory, 'jobs'),
+    initial: 0,
+    evolve: (count) => count + 1,
+  })
+  expect(listBlocksToHide([directory], [])).toEqual([])
+  expect(listBlocksToHide([dirname(directory)], [])).toContain(directory)
+})
+
+it('a worker in a thread hides the blocks that were open at the start of that thread', requires('POSIX'), async () => {
+  const cwd = realpathSync(tempDir())
+  await using _ca = await openCa({ directory: join(cwd, 'data') })
+  const module = import.meta.resolve('../../blocks/storage/src/directory/open-directories.ts')
+  const script = `import('${module}').then(({ openDirectories }) =>
+    require('node:worker_threads').parentPort.postMessage([...openDirectories()]))`
+  const [directories] = await once(new Worker(script, { eval: true, execArgv: [] }), 'message')
+  expect(directories).toContainEqual({ directory: join(cwd, 'data') })
+})

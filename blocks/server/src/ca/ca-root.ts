@@ -1,7 +1,6 @@
 // Creates a root for `openCa`, or imports the application's. A key is stored only if it was made here or given as PEM
 // or DER. A `Signer` or a `CryptoKey` stays with the application, so the stored state then has no key of that root.
 
-import type { Block } from '@leastwise/storage/block/open-block.ts'
 import { checkArgument, copySettings, equalBytes, isBytes } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import type { ExternalCaOptions } from '@leastwise/external/ca/connect-external-ca.ts'
@@ -19,6 +18,7 @@ import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '@leastwise/identi
 import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { importAuthority } from '@leastwise/membership/rotation/import-authority.ts'
 import { followRenewals } from '@leastwise/mtls/follow-renewals.ts'
+import type { Block } from '@leastwise/storage/block/open-block.ts'
 import { readPem, type X509Input } from '../protocol/given-files.ts'
 import type { StoredRoot } from './ca-events.ts'
 

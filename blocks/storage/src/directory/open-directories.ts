@@ -1,5 +1,14 @@
+import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
+
 type OpenDirectories = Set<{ readonly directory: string }>
 
-/** The directories of open blocks and logs. The set is global, because each package has a copy of this module. */
-export const openDirectories = (): OpenDirectories =>
-  ((globalThis as Record<symbol, OpenDirectories>)[Symbol.for('leastwise.open-directories')] ??= new Set())
+const KEY = 'leastwise.open-directories'
+
+/**
+ * The directories of open blocks and logs. Node keeps the set, because each package has a copy of this module. A new
+ * thread gets a copy of the set, so a worker in that thread knows what was open at its start.
+ */
+export function openDirectories(): OpenDirectories {
+  if (getEnvironmentData(KEY) === undefined) setEnvironmentData(KEY, new Set())
+  return getEnvironmentData(KEY) as OpenDirectories
+}

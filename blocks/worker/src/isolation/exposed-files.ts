@@ -46,7 +46,8 @@ function listAllBut(named: readonly string[], path: string): readonly string[] {
 
 /**
  * Returns the real paths that hide the open blocks of this process from a program with the worker's user. A directory
- * that `cwd` or `share` names stays visible.
+ * that `cwd` or `share` names stays visible. If that is a block's directory, so do the blocks inside it, because a backup
+ * would lack them in silence.
  *
  * @param hidden - Real paths that are hidden already.
  */
@@ -54,7 +55,9 @@ export function listBlocksToHide(cwdAndShare: readonly string[], hidden: readonl
   const named = realPathsOf(cwdAndShare).filter((path) => path !== '/')
   const visible = [...named, ...SYSTEM_DIRECTORIES]
   const blocks = realPathsOf(listOpenBlocks(), (real) => isWithin(real, visible))
-  const paths = [...new Set(blocks.flatMap((block) => listAllBut(named, block)))]
+  const namedBlocks = blocks.filter((block) => named.includes(block))
+  const otherBlocks = blocks.filter((block) => !isWithin(block, namedBlocks))
+  const paths = [...new Set(otherBlocks.flatMap((block) => listAllBut(named, block)))]
   // A path inside a hidden directory is no longer there to be covered.
   return paths.filter((path) => !isWithin(path, hidden) && !isWithin(dirname(path), paths))
 }
@@ -100,7 +103,7 @@ export function warnOfExposedFiles(
   // The programs of root have users of their own. The other problems need a program with the worker's user.
   if (isRoot) return
   warnOf(
-    'read and change the keys of another block here; name another directory in cwd and share',
+    'read and change the keys of another block here; unless they make a backup, name another directory in cwd and share',
     listOpenBlocks(),
     (real) => shared.includes(real) && !isWithin(real, hide),
   )
