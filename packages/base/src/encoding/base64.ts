@@ -5,16 +5,25 @@ import { checkBytes } from '../arguments/argument-checks.ts'
 const PADDED = { __proto__: null, omitPadding: false }
 const UNPADDED = { __proto__: null, omitPadding: true }
 
+/** Without this error at the import, an older runtime would call each valid key and certificate malformed. */
+function requireBase64(): typeof Uint8Array {
+  if (typeof Uint8Array.fromBase64 !== 'function')
+    throw new TypeError('Leastwise needs Node 26.15 or newer, or another runtime with Uint8Array.fromBase64')
+  return Uint8Array
+}
+
+const Bytes = /* @__PURE__ */ requireBase64()
+
 /** The check comes first, because the error of `toBase64` would quote a wrong value. */
 function encode(data: Uint8Array, form: typeof PADDED): string {
   checkBytes('binary data', data)
-  return Uint8Array.prototype.toBase64.call(data, form)
+  return Bytes.prototype.toBase64.call(data, form)
 }
 
 /** The decoder skips white space and unused bits, so only the way back shows that a text is canonical. */
 function decode(text: string, form: typeof PADDED): Uint8Array<ArrayBuffer> | null {
   try {
-    const bytes = Uint8Array.fromBase64(text)
+    const bytes = Bytes.fromBase64(text)
     return encode(bytes, form) === text ? bytes : null
   } catch {
     return null
