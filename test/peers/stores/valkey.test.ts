@@ -36,6 +36,8 @@ describePeer('redisStore on Valkey', needs('valkey-server'), () => {
         await client.disconnect()
         await server.close()
       })
+      // The server listens before it has created its files, and exits if a test removes the directory by then.
+      await admin.call('ping')
       return { directory, admin, store: redisStore(client) }
     }
 
