@@ -84,6 +84,7 @@ export async function openCa(options: OpenCaOptions): Promise<OpenCa> {
 
     const settings = { ...DEFAULT_SETTINGS, ...log.state().settings, ...givenSettings }
     const { lifetimeMs, graceMs } = settings
+    // The workers of a temporary zone, such as CI runners, get short certificates.
     const temporary = createTemporaryZones(settings.temporary)
 
     // An issuer signs under one root, with a key or through an external CA.
@@ -122,7 +123,7 @@ async function openOrBootstrap(
   return { log, isNew }
 }
 
-/** Secrets are created only after a CA. So the state of that CA was lost, as in an incomplete restore. */
+/** Secrets are created only after a CA. So if there are secrets but no CA, its state was lost, as in a bad restore. */
 async function refuseOrphanedSecrets(block: Block): Promise<void> {
   // A store may let this process read only the records of the CA.
   const hasSecrets = await hasStoredState(block, 'secrets').catch(() => false)

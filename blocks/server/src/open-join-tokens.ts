@@ -238,8 +238,9 @@ function connectToOtherBlocks({ block, storage, currentBundle }: TokenParts, red
     await storage.sync()
   }
 
-  // The CA finds the tokens here, to notice a token that is revoked while it signs. It recognizes the block of a join
-  // by its `redeem`. If the application has wrapped that method, the CA takes the block that has redeemed last.
+  // The CA finds the tokens here, to notice a token that is revoked while it signs. A process may open several
+  // blocks of tokens, so the CA compares their `redeem` with the server's. If the application has wrapped that method,
+  // the CA takes the block that has redeemed last.
   const queries = createTokenQueries(storage.state)
   registerOpenTokens({ ...queries, sync, ...redeemer }, block.closing)
 

@@ -92,8 +92,8 @@ export async function receiveSecrets(options: ReceiveOptions): Promise<'evicted'
 
   // The directory on a tmpfs for all files. A machine without one fails here, before it takes any task.
   const root = await holdWorkerRoot(settings)
-  // These write the files of each task, call `run`, and wipe the files. `home` has the node's key, so they hide it from
-  // the programs of a task.
+  // `tasks` writes the files of each task, calls `run`, and wipes the files. `home` is the directory with the node's
+  // key, which is hidden from the programs of a task.
   const tasks = createWorkerTasks(settings, { ...sharedParts, draining: drain.started, root, home: link.directory })
   // The drain ends early when all tasks have finished.
   using _drainListener = drain.endAfter(tasks.drain)

@@ -1,8 +1,8 @@
 // Opens the encrypted log in a directory, and gives it the interface that a Raft library needs. The rules of a write
 // are in `raft-update.ts`.
 //
-// The log follows the scheme of `envelope.ts`, with code of its own. A data key (DEK) encrypts the entries, in
-// `frame.ts`. The unlock key (KEK) encrypts the DEK, in `keyring.ts`.
+// A data key (DEK) encrypts the entries, and the unlock key (KEK) encrypts the DEK. `frame.ts` and `keyring.ts` of
+// `packages/raftlog` do that. Unlike an envelope, this log encrypts all entries again when `lock` changes the KEK.
 
 import {
   DIRECTORY,

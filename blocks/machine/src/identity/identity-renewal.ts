@@ -43,8 +43,8 @@ function earliestTimeOf({ nextRenewalAt, attempts }: RenewalState, certificate: 
 
 /**
  * Trigger 2. A worker's poll occupies its connection, so a renewal would need a handshake of its own. Between two
- * polls, that connection is free. So a renewal that is due before the next poll may end takes place there. The
- * renewer's timer stays, for all other cases.
+ * polls, that connection is free. So if the renewal could become due during the next poll, the worker renews before it
+ * starts that poll. The renewer's timer stays, for all other cases.
  */
 export function createEarlyRenewal(clock: Clock, current: () => Validity): EarlyRenewal {
   let earliestAt = Infinity
@@ -70,7 +70,7 @@ export function createEarlyRenewal(clock: Clock, current: () => Validity): Early
  * Trigger 3. Returns the function that the identity calls for each new eviction list. Each list brings the CA's roots,
  * and may show that the machine's certificate is outdated. The machine then renews at once.
  *
- * Such a list can arrive at three times, and none of them loses a renewal:
+ * Such a list can arrive in three situations, and none of them loses a renewal:
  *
  * - No attempt is running. The list starts one.
  * - An attempt is running, and fails. The renewer repeats it after a pause.

@@ -2,8 +2,8 @@
 //
 // An operator may revoke a token at any moment. So a join through `serveHttps` checks its token at three points:
 //
-// 1. before the signature, so that a revoked token costs none
-// 2. in the commit, for a revocation during the signature
+// 1. before the CA signs, so that it spends no work on a revoked token
+// 2. while the certificate is committed to the CA's log, for a revocation during the signing
 // 3. after the commit, for a revocation that another server has stored during the commit
 
 import { equalBytes, isBytes } from '@leastwise/base'
@@ -31,18 +31,18 @@ interface JoinRequest {
  * Throws `RECOVERY_KEY_SUPERSEDED` if the request repeats the join of a node that has another key by now.
  *
  * A machine may repeat its join, because the response may have been lost. But an old disk image holds that request too.
- * After the node has replaced its key, the request must no longer give the node's identity and its present role.
+ * After the node has replaced its key, that old request must not get a certificate with the node's id and role.
  */
 function checkKeyNotReplaced({ members }: CaState, { nodeId, tokenId, csr, csrText }: JoinRequest): void {
   const lastChain = nodeOf(members, nodeId)?.certificate ?? ''
   const [lastCertificate] = lastChain === '' ? [] : parseCertificateChain(lastChain)
   if (lastCertificate === undefined || equalBytes(lastCertificate.publicKey, csr.publicKey)) return
-  // An application may pass one form of the request to `redeem`, and another one to `ca.sign`.
-  const forms = [csrText, csr.pem, csr.pem.trimEnd(), csr.der]
+  // The tokens know a CSR by its exact bytes. An application may give `redeem` another encoding than `ca.sign`.
+  const encodings = [csrText, csr.pem, csr.pem.trimEnd(), csr.der]
   // An id that the application has chosen may get a new key, as when a machine is installed again.
-  // `hasDrawn` is true only if the token has created this id for this very request.
+  // `hasDrawn` is true only if the token has generated this id for this very CSR.
   const isRepeatedJoin = findOpenTokens(tokenId).some(({ hasDrawn }) =>
-    forms.some((form) => hasDrawn(tokenId, form, nodeId)),
+    encodings.some((encoding) => hasDrawn(tokenId, encoding, nodeId)),
   )
   if (isRepeatedJoin) throw superseded()
 }
@@ -56,7 +56,7 @@ export function createSignJoin(log: CaLog, certifier: Certifier, joins: RunningJ
     const { csr, nodeId } = request
 
     // `serveHttps` registers each of its joins, with the token and the CSR that it has redeemed. An application with
-    // its own transport registers none, so the CA knows only the arguments of `ca.sign`.
+    // its own transport registers none. `join` is then undefined, and the three checks of the token do not run.
     const join = joins.find(csr.publicKey, nodeId, request.tokenId)
     const tokenId = join?.tokenId ?? request.tokenId
     const csrText = join?.csrText ?? textAsGiven(givenCsr, csr)
@@ -67,12 +67,13 @@ export function createSignJoin(log: CaLog, certifier: Certifier, joins: RunningJ
       // The thief of an old disk image could repeat the first request of a node that has another key by now.
       if (tokenId !== undefined) checkKeyNotReplaced(state, { nodeId, tokenId, csr, csrText })
     }
+    // `syncTokens` reads the revocations of other servers. Only the renewal of an expired node counts as a return.
     const conditions = { check, beforeCommit: join?.syncTokens, isReturning: false }
     const certificate = await certifier.signAndStore({ ...request, ...conditions })
 
     try {
-      // Point 3. If the token is revoked, this revokes the new certificate too, and throws. It comes before the event
-      // below, whose listener may revoke the token to prevent further joins.
+      // Point 3. If the token is revoked, this revokes the new certificate too, and throws. It runs before `report`
+      // emits its event. A listener may revoke the token to prevent further joins, which must not cancel this one.
       if (join !== undefined) await confirmJoin(log, join, certificate)
     } finally {
       // The audit log must list each stored certificate, also one that was withheld.

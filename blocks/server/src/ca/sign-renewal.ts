@@ -14,8 +14,8 @@ export type SignRenewal = (csr: Csr, grant: CaGrant, conditions: Conditions) => 
 export function createSignRenewal(certifier: Certifier, restoreWarning: RestoreWarning): SignRenewal {
   return async (csr, grant, conditions) => {
     const request = await certifier.verify(csr, grant)
-    // The verified identity of a peer can serve as its grant.
-    // This warns if the CA has no record of the certificate that the node has shown, as after a restore.
+    // If the node has shown a certificate, `grant` is the result of `peerOf`, and has its serial number. A CA without a
+    // record of that certificate was probably restored from a backup. That causes a warning, and the renewal goes on.
     if (isPeer(grant)) await restoreWarning.notice(grant)
     const certificate = await certifier.signAndStore({ ...request, ...conditions })
     certifier.report(request, certificate)
