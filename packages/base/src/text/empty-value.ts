@@ -1,14 +1,15 @@
-const LINE_FEED = 0x0a
-const CARRIAGE_RETURN = 0x0d
-const BYTE_ORDER_MARK = [0xef, 0xbb, 0xbf]
+const LINE_ENDS = [0x0a, 0x0d]
 
-/**
- * Whether the value of a secret has nothing but line ends, as the output of `echo "$UNSET"` has. Windows PowerShell
- * writes a byte order mark before them.
- */
+/** Windows PowerShell writes a byte order mark before a line end. In UTF-16, each line end has a zero byte. */
+const MARKED_FORMS = [
+  { mark: [0xef, 0xbb, 0xbf], emptyBytes: LINE_ENDS },
+  { mark: [0xff, 0xfe], emptyBytes: [0x0a, 0x0d, 0x00] },
+]
+const UNMARKED_FORM = { mark: [], emptyBytes: LINE_ENDS }
+
+/** Whether the value of a secret has nothing but line ends, as the output of `echo "$UNSET"` has. */
 export function isEmptyValue(value: string | Uint8Array): boolean {
   if (typeof value === 'string') return /^\uFEFF?[\r\n]*$/.test(value)
-  const hasMark = BYTE_ORDER_MARK.every((byte, at) => value[at] === byte)
-  const content = hasMark ? value.subarray(BYTE_ORDER_MARK.length) : value
-  return content.every((byte) => byte === LINE_FEED || byte === CARRIAGE_RETURN)
+  const form = MARKED_FORMS.find(({ mark }) => mark.every((byte, at) => value[at] === byte)) ?? UNMARKED_FORM
+  return value.subarray(form.mark.length).every((byte) => form.emptyBytes.includes(byte))
 }

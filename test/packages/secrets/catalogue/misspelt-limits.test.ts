@@ -59,9 +59,10 @@ describe('the expiry of a value', () => {
 it('a value of only line ends is refused, but a stored one is granted', () => {
   expect(() => run({ ...create, value: '\n' })).toThrowCode('SECRET_VALUE_SIZE')
   expect(() => run({ ...update, value: '\r\n' }, run(create))).toThrowCode('SECRET_VALUE_SIZE')
-  for (const value of ['\uFEFF\r\n', Uint8Array.of(0xef, 0xbb, 0xbf), Uint8Array.of(0xef, 0xbb, 0xbf, 0x0d, 0x0a)])
+  const bytesOf = (hex: string) => Uint8Array.fromHex(hex)
+  for (const value of ['\uFEFF\r\n', ...['efbbbf', 'efbbbf0d0a', 'fffe', 'fffe0d000a00'].map(bytesOf)])
     expect(() => run({ ...create, value })).toThrowCode('SECRET_VALUE_SIZE')
-  for (const value of ['\uFEFFa', Uint8Array.of(0xef, 0xbb), Uint8Array.of(1, 2, 3)])
+  for (const value of ['\uFEFFa', ...['efbb', '010203', '00', 'efbbbf00', 'fffe6100'].map(bytesOf)])
     expect(inspectSecret(run({ ...create, value }), 's1')).toMatchObject({ name: 'card' })
   const value = Uint8Array.of(0x0a)
   const stored = evolve(initial, { type: 'secret-created', id: 's1', name: 'card', value, labels: {}, at: 1 })
