@@ -40,6 +40,11 @@ describe('identity.tls', () => {
     expect(() => me.tls({ ca })).toThrow('identity.tls: ca is empty')
   })
 
+  it('refuses an inherited ca, which Node would ignore', async () => {
+    const me = closedAtEnd(await openIdentity(machineOptions(await memoryCa())))
+    expect(() => me.tls(Object.create({ ca: me.trustBundle }) as object)).toThrow('ca is inherited')
+  })
+
   it('gives the getters to a clone of the same prototype, which can still take another certificate', async () => {
     const me = closedAtEnd(await openIdentity(machineOptions(await memoryCa())))
     const options = me.tls({ servername: 'db' })

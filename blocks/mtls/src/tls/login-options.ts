@@ -1,6 +1,6 @@
 // TLS options with which a database driver logs in by the identity's certificate, also after a renewal.
 
-import { checkArgument, checkAwaited, isBytes, OBJECT } from '@leastwise/base'
+import { checkArgument, checkAwaited, isBytes, OBJECT, readField } from '@leastwise/base'
 import { hiddenKey } from './hidden-key.ts'
 import { allChecks, checkOfRequest } from './server-checks.ts'
 
@@ -16,6 +16,16 @@ const ENUMERABLE_FIELD = { enumerable: true, configurable: true }
 /** A clone of the options has a copy of the key's bytes. */
 const isSamePem = (value: unknown, current: Buffer | string): boolean =>
   value === current || (isBytes(value) && typeof current !== 'string' && current.equals(value))
+
+/** Without a value in an own field `ca`, Node trusts the public CAs. Only a program that omits it means that. */
+function checkRoots(options: { readonly ca?: unknown }): void {
+  const isOwn = Object.hasOwn(options, 'ca')
+  const hasValue = Boolean(options.ca)
+  if (isOwn && !hasValue)
+    throw new TypeError('identity.tls: ca is empty; give the root of the server, or omit ca to trust the public CAs')
+  if (!isOwn && readField(options, 'ca') !== undefined)
+    throw new TypeError('identity.tls: ca is inherited, and Node would ignore it; pass a plain object')
+}
 
 /** Returns the fields of the application's options, with getters as getters, and with two safe defaults. */
 function fieldsOf(options: object): PropertyDescriptorMap {
@@ -45,8 +55,7 @@ export function withCurrentCertificate<Options extends object>(
 ): CurrentCertificate & Options {
   checkArgument('identity.tls', 'options', options, OBJECT)
   checkAwaited('identity.tls: options', options)
-  if (Object.hasOwn(options, 'ca') && !Reflect.get(options, 'ca'))
-    throw new TypeError('identity.tls: ca is empty; give the root of the server, or omit ca to trust the public CAs')
+  checkRoots(options)
   const read = (part: Part): Buffer | string => {
     const pem = ((current()?.[part] ?? '') as Buffer | string).toString()
     // Node throws for an empty buffer, and takes an empty string for no key.
