@@ -90,23 +90,28 @@ it(
     warnOfExposedFiles({ cwd: '/', share: [], hide: [] }, false)
     warnOfExposedFiles({ cwd, share: [], hide: [] }, true)
     warnOfExposedFiles({ cwd, share: [], hide: [] }, false)
-    expect([ofKeys(), listBlocksToHide([cwd], [])]).toEqual([[], [directory]])
+    expect([ofKeys(), listBlocksToHide(cwd, [], [])]).toEqual([[], [directory]])
     warnOfExposedFiles({ cwd, share: [directory], hide: [] }, false)
     expect(ofKeys()).toEqual([expect.stringContaining(directory)])
   },
 )
 
-it('a program that names the directory of a block also sees the journal inside it', requires('POSIX'), async () => {
-  const directory = realpathSync(tempDir())
-  await using _ca = await openCa({ directory })
-  await using _jobs = await openJournal({
-    directory: join(directory, 'jobs'),
-    initial: 0,
-    evolve: (count) => count + 1,
-  })
-  expect(listBlocksToHide([directory], [])).toEqual([])
-  expect(listBlocksToHide([dirname(directory)], [])).toContain(directory)
-})
+it(
+  'only a program that shares the directory of a block also sees the journal inside it',
+  requires('POSIX'),
+  async () => {
+    const directory = realpathSync(tempDir())
+    await using _ca = await openCa({ directory })
+    await using _jobs = await openJournal({
+      directory: join(directory, 'jobs'),
+      initial: 0,
+      evolve: (count) => count + 1,
+    })
+    expect(listBlocksToHide('/', [directory], [])).toEqual([])
+    expect(listBlocksToHide(directory, [], [])).toEqual([join(directory, 'jobs')])
+    expect(listBlocksToHide('/', [dirname(directory)], [])).toContain(directory)
+  },
+)
 
 it('a worker in a thread hides the blocks that were open at the start of that thread', requires('POSIX'), async () => {
   const cwd = realpathSync(tempDir())
@@ -114,6 +119,6 @@ it('a worker in a thread hides the blocks that were open at the start of that th
   const module = import.meta.resolve('../../blocks/storage/src/directory/open-directories.ts')
   const script = `import('${module}').then(({ openDirectories }) =>
     require('node:worker_threads').parentPort.postMessage([...openDirectories()]))`
-  const [directories] = await once(new Worker(script, { eval: true, execArgv: [] }), 'message')
+  const [directories] = (await once(new Worker(script, { eval: true, execArgv: [] }), 'message')) as [unknown]
   expect(directories).toContainEqual({ directory: join(cwd, 'data') })
 })

@@ -65,7 +65,7 @@ it.each([
 
 it('hides the directories of an open manager and an open node in a share', requires('tmpfs'), async () => {
   const { directory, manager, node } = await openCluster()
-  expect(listBlocksToHide([directory], [])).toEqual([join(directory, 'manager'), join(directory, 'node')])
+  expect(listBlocksToHide('/', [directory], [])).toEqual([join(directory, 'manager'), join(directory, 'node')])
   for (const each of [node, manager]) await each.close()
-  expect(listBlocksToHide([directory], [])).toEqual([])
+  expect(listBlocksToHide('/', [directory], [])).toEqual([])
 })

@@ -1,5 +1,6 @@
 // After a cut without an error, undici returns a partial body as complete, and throws in an event handler.
 import { once } from 'node:events'
+import type { IncomingMessage } from 'node:http'
 import { createSecureServer } from 'node:http2'
 import { createServer, get } from 'node:https'
 import { text } from 'node:stream/consumers'
@@ -89,7 +90,7 @@ it('a request of node:https that has its whole response gets no error when its i
   const server = createServer(me.serverOptions(), (_, response) => response.setHeader('connection', 'close').end('all'))
   const onError = vi.fn()
   const request = get(await listen(server), worker.clientOptions()).on('error', onError)
-  const [response] = await once(request, 'response')
+  const [response] = (await once(request, 'response')) as [IncomingMessage]
   expect(await text(response)).toBe('all')
   const closed = new Promise((resolve) => request.on('close', resolve))
   await worker.close()

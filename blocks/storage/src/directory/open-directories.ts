@@ -9,6 +9,7 @@ const KEY = 'leastwise.open-directories'
  * thread gets a copy of the set, so a worker in that thread knows what was open at its start.
  */
 export function openDirectories(): OpenDirectories {
-  if (getEnvironmentData(KEY) === undefined) setEnvironmentData(KEY, new Set())
-  return getEnvironmentData(KEY) as OpenDirectories
+  const directories = (getEnvironmentData(KEY) as OpenDirectories | undefined) ?? new Set()
+  setEnvironmentData(KEY, directories)
+  return directories
 }

@@ -46,17 +46,18 @@ function listAllBut(named: readonly string[], path: string): readonly string[] {
 
 /**
  * Returns the real paths that hide the open blocks of this process from a program with the worker's user. A directory
- * that `cwd` or `share` names stays visible. If that is a block's directory, so do the blocks inside it, because a backup
- * would lack them in silence.
+ * that `cwd` or `share` names stays visible. If `share` names a block's directory, the blocks inside it stay visible too,
+ * because a backup would lack them in silence.
  *
  * @param hidden - Real paths that are hidden already.
  */
-export function listBlocksToHide(cwdAndShare: readonly string[], hidden: readonly string[]): readonly string[] {
-  const named = realPathsOf(cwdAndShare).filter((path) => path !== '/')
+export function listBlocksToHide(cwd: string, share: readonly string[], hidden: readonly string[]): readonly string[] {
+  const shared = realPathsOf(share)
+  const named = [...realPathsOf([cwd]), ...shared].filter((path) => path !== '/')
   const visible = [...named, ...SYSTEM_DIRECTORIES]
   const blocks = realPathsOf(listOpenBlocks(), (real) => isWithin(real, visible))
-  const namedBlocks = blocks.filter((block) => named.includes(block))
-  const otherBlocks = blocks.filter((block) => !isWithin(block, namedBlocks))
+  const sharedBlocks = blocks.filter((block) => shared.includes(block))
+  const otherBlocks = blocks.filter((block) => !isWithin(block, sharedBlocks))
   const paths = [...new Set(otherBlocks.flatMap((block) => listAllBut(named, block)))]
   // A path inside a hidden directory is no longer there to be covered.
   return paths.filter((path) => !isWithin(path, hidden) && !isWithin(dirname(path), paths))

@@ -148,8 +148,9 @@ export function locateRequest(
       `this machine has no mount namespaces, and the program could reach ${reachablePath}; run chmod o-rwx on it`,
     )
   const identityPaths = home === undefined ? [] : [realPathOf("the identity's directory", home)]
-  const usedDirectories = [cwd, ...request.share.map((path) => realDirectoryOf('share', path))]
-  const blockPaths = level === 'namespace' && !isSuperuser ? listBlocksToHide(usedDirectories, []) : []
+  const share = request.share.map((path) => realDirectoryOf('share', path))
+  const usedDirectories = [cwd, ...share]
+  const blockPaths = level === 'namespace' && !isSuperuser ? listBlocksToHide(cwd, share, []) : []
   const hiddenPaths = [...new Set([...pathsToHide, ...identityPaths, ...blockPaths])]
   // A path inside a hidden directory is no longer there to be covered.
   const hide = hiddenPaths.filter((path) => !isWithin(dirname(path), hiddenPaths))

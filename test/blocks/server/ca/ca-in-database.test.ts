@@ -12,7 +12,7 @@ describe('a CA in a database', () => {
     const store = newStore()
     await expect(openCa({ store })).rejects.toThrow('a new CA in a database needs unlockKey')
     await expect(openCa({ store: { ...store, pollMs: 1000 } })).rejects.toThrow(TypeError)
-    await expect(openCa({ store: Object.create(store) })).rejects.toThrow('needs unlockKey')
+    await expect(openCa({ store: Object.create(store) as typeof store })).rejects.toThrow('needs unlockKey')
     expect(await store.read('ca', 0)).toEqual([])
     await (await openCa({ store, unlockKey: generateUnlockKey() })).close()
   })
