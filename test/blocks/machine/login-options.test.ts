@@ -40,9 +40,11 @@ describe('identity.tls', () => {
     expect(() => me.tls({ ca })).toThrow('identity.tls: ca is empty')
   })
 
-  it('refuses an inherited ca, which Node would ignore', async () => {
+  it('refuses an inherited or hidden ca, which Node would ignore', async () => {
     const me = closedAtEnd(await openIdentity(machineOptions(await memoryCa())))
-    expect(() => me.tls(Object.create({ ca: me.trustBundle }) as object)).toThrow('ca is inherited')
+    const inherited = [me.trustBundle, undefined].map((ca) => Object.create({ ca }) as object)
+    for (const options of [...inherited, Object.defineProperty({}, 'ca', { value: me.trustBundle })])
+      expect(() => me.tls(options)).toThrow('ca is empty or inherited')
   })
 
   it('gives the getters to a clone of the same prototype, which can still take another certificate', async () => {

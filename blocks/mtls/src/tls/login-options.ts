@@ -1,6 +1,6 @@
 // TLS options with which a database driver logs in by the identity's certificate, also after a renewal.
 
-import { checkArgument, checkAwaited, isBytes, OBJECT, readField } from '@leastwise/base'
+import { checkArgument, checkAwaited, isBytes, layersOf, OBJECT } from '@leastwise/base'
 import { hiddenKey } from './hidden-key.ts'
 import { allChecks, checkOfRequest } from './server-checks.ts'
 
@@ -17,14 +17,14 @@ const ENUMERABLE_FIELD = { enumerable: true, configurable: true }
 const isSamePem = (value: unknown, current: Buffer | string): boolean =>
   value === current || (isBytes(value) && typeof current !== 'string' && current.equals(value))
 
-/** Without a value in an own field `ca`, Node trusts the public CAs. Only a program that omits it means that. */
+/** Node trusts the public CAs unless an own, enumerable `ca` has a value. Only a program that omits `ca` means that. */
 function checkRoots(options: { readonly ca?: unknown }): void {
-  const isOwn = Object.hasOwn(options, 'ca')
-  const hasValue = Boolean(options.ca)
-  if (isOwn && !hasValue)
-    throw new TypeError('identity.tls: ca is empty; give the root of the server, or omit ca to trust the public CAs')
-  if (!isOwn && readField(options, 'ca') !== undefined)
-    throw new TypeError('identity.tls: ca is inherited, and Node would ignore it; pass a plain object')
+  const isPresent = layersOf(options).some((layer) => Object.hasOwn(layer, 'ca'))
+  const isUsedByNode = Object.keys(options).includes('ca') && Boolean(options.ca)
+  if (isPresent && !isUsedByNode)
+    throw new TypeError(
+      "identity.tls: ca is empty or inherited; pass the server's root in a plain object, or omit ca to trust the public CAs",
+    )
 }
 
 /** Returns the fields of the application's options, with getters as getters, and with two safe defaults. */

@@ -31,8 +31,8 @@ export interface StartOptions {
   readonly share?: readonly string[]
   /**
    * Files and directories that the program must not read. The identity's directory is always among them. So is that
-   * of each open block, unless `cwd` or `share` names it. Prefer a directory, because a file is hidden only until it
-   * is replaced.
+   * of each open block, unless `cwd` or `share` names it, or `share` names a block around it. Prefer a directory,
+   * because a file is hidden only until it is replaced.
    */
   readonly hide?: readonly string[]
   /**
