@@ -10,8 +10,12 @@ const NOTICES = {
   removal: 'The machine is removed. If it has had its customer’s secret, change that secret now.',
 }
 
-export const redirectWithNotice = (reply: FastifyReply, notice: keyof typeof NOTICES): FastifyReply =>
-  reply.setCookie('notice', notice, COOKIE_OPTIONS).redirect('/', 303)
+export function redirectWithNotice(reply: FastifyReply, notice: keyof typeof NOTICES): FastifyReply {
+  // A script shows no notice, and may keep only one cookie, which is its session.
+  const wantsPage = reply.request.headers.accept?.includes('text/html') === true
+  if (wantsPage) reply.setCookie('notice', notice, COOKIE_OPTIONS)
+  return reply.redirect('/', 303)
+}
 
 export function takeNotice({ cookies, headers }: FastifyRequest, reply: FastifyReply): string | undefined {
   // The script of an open page also loads the page, and shows no notice.
