@@ -46,7 +46,7 @@ export const PLANTED_FAULTS = {
   },
   'lost-answer': {
     shape: 1,
-    edits: [['mtls', 'const existingKey = pendingKey()', 'const existingKey = PLANTED ? null : pendingKey()']],
+    edits: [['machine', 'pendingKey === null || wantsLastKey || mayHaveLeaked', 'PLANTED || $&']],
   },
   'renewal-skipped': {
     shape: 1,
