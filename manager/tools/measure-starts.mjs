@@ -14,6 +14,7 @@ const MS_PER_TICK = 10
 const REPEATS = { 'an empty Node': 5 }
 
 const cluster = resolve(import.meta.dirname, '../../dist/cluster')
+const command = resolve(import.meta.dirname, '../packages/cluster/src/leastwise.js')
 const cwd = mkdtempSync(join(tmpdir(), 'leastwise-'))
 const { openManager } = await import(join(cluster, 'index.js'))
 const manager = await openManager({ directory: join(cwd, 'host'), listen: '127.0.0.1:0' })
@@ -36,7 +37,7 @@ const STARTS = {
   'an empty Node': ['empty.mjs'],
   'a program with an agent': ['agent.mjs'],
   'a program with a manager': ['manager.mjs'],
-  'leastwise run': [join(cluster, 'src/leastwise.js'), ...run, '--env', 'PIN={{ PIN }}', '--', 'true'],
+  'leastwise run': [command, ...run, '--env', 'PIN={{ PIN }}', '--', 'true'],
   ...(process.argv[2] && { 'dotenvx run': [resolve(process.argv[2]), 'run', '--quiet', '--', 'true'] }),
 }
 
