@@ -130,7 +130,8 @@ describePeer(
       expect(probe.registrations()).toBe(0)
 
       settings.foreignCsr = null
-      await until('the session', 20_000, () => (probe.registrations() === 1 ? true : null))
+      // After a refused certificate, the engine pauses for a random time of up to 30 s.
+      await until('the session', 45_000, () => (probe.registrations() === 1 ? true : null))
       expect(await swarmOf(engine)).toMatchObject({ state: 'active' })
     })
   },
