@@ -138,9 +138,10 @@ export class StateReplica {
     if (start.checkpoint === null) return { state: copyOfState(rule.initial), version: rule.version }
     const state = start.checkpoint.copy()
     const { initialNames } = start.checkpoint
-    const ruleOfCheckpoint = rules.all.find(({ version }) => version === start.version)
-    if (initialNames !== undefined && ruleOfCheckpoint !== undefined)
-      addNewFields(state, initialNames, ruleOfCheckpoint.initial)
+    // Without the checkpoint, this decider would replay its events. If it converts the state, the fields are its job.
+    const { version, migrate, initial } = this.#ruleFor(start)
+    const isConverted = version !== start.version && migrate !== null
+    if (initialNames !== undefined && !isConverted) addNewFields(state, initialNames, initial)
     if (state !== undefined) return { state, version: start.version }
     // Release 0.2 stored any result of `evolve`, even `undefined`.
     const error = new TypeError('a snapshot holds no state, because evolve once returned nothing')

@@ -90,14 +90,36 @@ describe.each([
     expect(reopened.state).toEqual({ owner: 'ada', tags: ['new'] })
   })
 
+  it.each([
+    ['alone', {}, { euros: 2, tags: [] }],
+    ['with previous', { previous: merging }, { euros: 2 }],
+  ])('gets the same state from a snapshot as from its events, for a new version %s', async (_, more, expected) => {
+    for (const hasSnapshot of [false, true]) {
+      const options = { ...createPlace(), ...merging, unlockKey }
+      const old = await openJournal(options)
+      await old.append({ euros: 2 })
+      if (hasSnapshot) await old.lock({ unlockKey })
+      await old.close()
+      const updatedOptions = { ...options, ...more, version: 2, initial: { tags: [] } as Fields }
+      const updated = await openJournal(updatedOptions)
+      expect(updated.state).toEqual(expected)
+      await updated.append({ cents: 5 })
+      await updated.lock({ unlockKey })
+      await updated.close()
+      await using reopened = await openJournal(updatedOptions)
+      expect(reopened.state).toEqual({ ...expected, cents: 5 })
+    }
+  })
+
   it('leaves the fields of a new version to migrate', async () => {
     const options = { ...createPlace(), ...merging, unlockKey }
     const old = await openJournal(options)
     await old.append({ euros: 2 })
     await old.lock({ unlockKey })
     await old.close()
-    await using updated = await openJournal({ ...options, version: 2, initial: { cents: 0 } })
-    expect(updated.state).toEqual({ euros: 2 })
+    const migrate = ({ euros, cents }: { euros: number; cents?: number }): Fields => ({ cents: cents ?? euros * 100 })
+    await using updated = await openJournal({ ...options, version: 2, initial: { cents: 0, isNew: true }, migrate })
+    expect(updated.state).toEqual({ cents: 200 })
   })
 
   it('refuses an unknown option, also of lock', async () => {
