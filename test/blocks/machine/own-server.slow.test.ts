@@ -6,6 +6,7 @@ import { createServer as createTcpServer, type Server } from 'node:net'
 import { connect, createServer as createTlsServer } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
 import { anonymousContextOptions, type Identity, openIdentity } from 'leastwise/identity/node'
+import * as undici from 'undici'
 import { describe, expect, it, vi } from 'vitest'
 import { callWith } from '../../mistakes/support/decision.ts'
 import { callEcho, createEcho } from '../../mistakes/support/echo.ts'
@@ -141,7 +142,13 @@ it('peerOf takes the arguments of map, and refuses a lost or surplus limit', asy
     expect(() => callWith(me.peerOf, request, ...given)).toThrow(TypeError)
 })
 
-it('clientOptions refuses a limit in a second argument', async () => {
+it.each([
+  ['clientOptions', [{ role: 'worker' }]],
+  ['dispatcher', [undici, { role: 'worker' }, {}]],
+  ['grpcChannel', [grpc, { target: '127.0.0.1:1' }]],
+  ['serverOptions', [{}]],
+  ['serveGrpc', [grpc, new grpc.Server(), {}]],
+] as const)('%s refuses a limit in a surplus argument', async (name, given) => {
   const { me } = await openServer()
-  expect(() => callWith(me.clientOptions, { role: 'worker' }, { zone: 'pay' })).toThrow('one argument too many')
+  expect(() => callWith(me[name], ...given, { zone: 'pay' })).toThrow('one argument too many')
 })

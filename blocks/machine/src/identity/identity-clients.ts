@@ -3,7 +3,15 @@
 //
 // A dialer opens TLS connections with the current certificate.
 
-import { checkHasProperty, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
+import {
+  checkHasProperty,
+  checkNoSurplusArgument,
+  OBJECT,
+  optional,
+  type Rules,
+  readOptions,
+  STRING,
+} from '@leastwise/base'
 import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { PEER_LIMIT_RULES, type PeerLimits } from '@leastwise/identity/verifying/peer-limits.ts'
@@ -94,10 +102,11 @@ function dialerFor(
 export function createIdentityClients(dialer: ClientDialer, checkOpen: () => void): ZoneClients {
   const clientFor = createClientCache<{ readonly agentOf: UndiciAgents }>()
   return {
-    dispatcher: (undici, server?: PeerLimits, options?: DispatcherOptions) => {
+    dispatcher: (undici, server?: PeerLimits, options?: DispatcherOptions, ...surplus: readonly unknown[]) => {
       const call = 'identity.dispatcher'
       checkOpen()
       checkHasProperty(call, 'the module undici itself', undici, 'Agent')
+      checkNoSurplusArgument(call, surplus)
       const wantedServer = readWantedServer(call, server)
       const [checkedDialer, servername] = dialerFor(dialer, wantedServer)
       // The cached object is the dialer. Each dispatcher and connection holds it, so it stays while they are in use.
@@ -106,10 +115,11 @@ export function createIdentityClients(dialer: ClientDialer, checkOpen: () => voi
       )
       return agentOf(undici, options)
     },
-    grpcChannel: (grpc, options) => {
+    grpcChannel: (grpc, options, ...surplus: readonly unknown[]) => {
       const call = 'identity.grpcChannel'
       checkOpen()
       checkHasProperty(call, 'the module @grpc/grpc-js itself', grpc, 'credentials')
+      checkNoSurplusArgument(call, surplus)
       if (dialer.hasConnect)
         throw new IdentityError(
           'GRPC_WITH_CONNECT',

@@ -3,7 +3,7 @@
 
 import { Http2ServerRequest } from 'node:http2'
 import { TLSSocket, type TlsOptions } from 'node:tls'
-import { BOOLEAN, optional, type Rules, readOptions } from '@leastwise/base'
+import { BOOLEAN, checkNoSurplusArgument, optional, type Rules, readOptions } from '@leastwise/base'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { createGrpcServer, type GrpcCall, socketOfGrpcCall } from '@leastwise/mtls/tls/grpc-server.ts'
 import type { HotTls } from '@leastwise/mtls/tls/hot-tls-types.ts'
@@ -23,17 +23,19 @@ interface ServerParts {
 
 export function createIdentityServers(parts: ServerParts): Pick<Identity, 'serveGrpc' | 'serverOptions'> {
   const { hot, servers, hasCa, checkOpen } = parts
-  const tlsOptionsFor = (call: string, options: OwnServerOptions): TlsOptions => {
+  const tlsOptionsFor = (call: string, options: OwnServerOptions, surplus: readonly unknown[]): TlsOptions => {
     checkOpen()
+    checkNoSurplusArgument(call, surplus)
     // A server with the CA must take unauthenticated clients, because a joining machine has no certificate.
     const { anonymous = hasCa } = readOptions(call, options, OWN_SERVER_RULES)
     return servers.create(anonymous)
   }
   return {
-    serverOptions: (options = {}) => tlsOptionsFor('identity.serverOptions', options),
-    serveGrpc: (grpc, service, options = {}) => {
+    serverOptions: (options = {}, ...surplus: readonly unknown[]) =>
+      tlsOptionsFor('identity.serverOptions', options, surplus),
+    serveGrpc: (grpc, service, options = {}, ...surplus: readonly unknown[]) => {
       const call = 'identity.serveGrpc'
-      return createGrpcServer(call, grpc, service, { options: tlsOptionsFor(call, options), serve: () => hot })
+      return createGrpcServer(call, grpc, service, { options: tlsOptionsFor(call, options, surplus), serve: () => hot })
     },
   }
 }

@@ -40,8 +40,8 @@ function openClients(dialer: ClientDialer): IdentityClients & Disposable {
   })
   return {
     dispatcher: clients.dispatcher,
-    grpcChannel: (grpc, options) => {
-      const channel = clients.grpcChannel(grpc, options)
+    grpcChannel: (...given) => {
+      const channel = clients.grpcChannel(...given)
       channels.push(channel)
       return channel
     },

@@ -1,6 +1,6 @@
 import type { ClientRequest } from 'node:http'
 import type { Agent } from 'node:https'
-import { checkClientSettings, checkHasProperty } from '@leastwise/base'
+import { checkClientSettings, checkHasProperty, checkNoSurplusArgument } from '@leastwise/base'
 import { ClusterError, refuseUndefinedOptions, validateOptions } from '@leastwise/contract'
 import { parseNodeId, type Role } from '@leastwise/identity/certificate/node-identity.ts'
 import { parseZone } from '@leastwise/identity/certificate/zone.ts'
@@ -175,7 +175,8 @@ export function createServiceClients(
   }
 
   return {
-    agent: (callee, options) => {
+    agent: (callee, options, ...surplus: readonly unknown[]) => {
+      checkNoSurplusArgument('tls.agent', surplus)
       const { hot, servername, agent } = callerOf(
         'tls.agent',
         validateOptions<AnyCallee>('tls.agent', callee, CALLEE_OPTION_TYPES),
@@ -185,7 +186,8 @@ export function createServiceClients(
       checkClientSettings('tls.agent', 'options', options)
       return createAgent(hot, { ...options, servername })
     },
-    dispatcher: (undici, callee, options) => {
+    dispatcher: (undici, callee, options, ...surplus: readonly unknown[]) => {
+      checkNoSurplusArgument('tls.dispatcher', surplus)
       checkHasProperty('tls.dispatcher', 'the module undici itself', undici, 'Agent')
       const caller = callerOf(
         'tls.dispatcher',
@@ -193,7 +195,8 @@ export function createServiceClients(
       )
       return caller.dispatchers(undici, options)
     },
-    grpcChannel: (grpc, options) => {
+    grpcChannel: (grpc, options, ...surplus: readonly unknown[]) => {
+      checkNoSurplusArgument('tls.grpcChannel', surplus)
       checkHasProperty('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')
       const names = { target: 'a string', channel: 'an object?', ...CALLEE_OPTION_TYPES } as const
       const {
