@@ -8,7 +8,7 @@ it("starts a function's program with the pipe whose loss ends an orphan", requir
   const plan = { level: 'namespace', command: '/bin/sh', args, env: {}, cwd: '/', secretsDirectory: '/' } as const
   const { signal } = new AbortController()
   const homeRequest = { share: [], isEphemeral: false, startsInHome: false }
-  const runner = createProgramRunner(() => ({ ...plan, homeOwner: null, homeRequest }), {
+  const runner = createProgramRunner(() => ({ ...plan, closedView: null, homeOwner: null, homeRequest }), {
     secrets: { versions: () => new Map() },
     tracked: { started: () => undefined },
     printer: { take: () => undefined },

@@ -15,6 +15,17 @@ export interface Job extends StartOptions {
   readonly removes?: string
   /** The worker gets SIGKILL at the program's first output. */
   readonly killsWorker?: boolean
+  /** The worker tries to create a journal in `cwd`. The results replace the program's output. */
+  readonly triesJournal?: boolean
+}
+
+/** A setup that gives the user of `asUser()` the directory `/mnt/app`. */
+export const CREATE_APP = 'install -d -o 65534 /mnt/app'
+
+export const JOB_BESIDE_A_JOURNAL: Job = {
+  script: ': >started; until [ -e tried ]; do sleep 0.05; done',
+  cwd: '/mnt/app',
+  triesJournal: true,
 }
 
 interface Machine {

@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
 import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
+import { tryJournalBeside } from './late-journal.mjs'
 
 const { jobs, valueBytes, owner, isFrozen } = JSON.parse(process.argv[2])
 const shared = { store: memoryStore(), unlockKey: generateUnlockKey() }
@@ -23,7 +24,7 @@ process.on('warning', ({ code, message }) => warnings.push(`${code}: ${message}`
 if (isFrozen) for (const { prototype } of [Object, Error, TypeError]) Object.freeze(prototype)
 
 async function run({ taskId, directory, start }) {
-  const { script, signal, removes, killsWorker, ...options } = jobs[taskId]
+  const { script, signal, removes, killsWorker, triesJournal, ...options } = jobs[taskId]
   let output = ''
   try {
     const program = await start('sh', ['-c', `exec 2>&1; ${script}`, 'sh', directory], { ...options, stdio: 'pipe' })
@@ -32,7 +33,9 @@ async function run({ taskId, directory, start }) {
     for (const stream of [stdout, stderr]) stream.on('data', (bytes) => (output += bytes))
     if (signal) stdout.once('data', () => program.signal(signal))
     if (killsWorker) stdout.once('data', () => process.kill(process.pid, 'SIGKILL'))
-    await Promise.all([once(program.child, 'close'), program.exited])
+    const ended = Promise.all([once(program.child, 'close'), program.exited])
+    if (triesJournal) output = await tryJournalBeside(options.cwd, ended)
+    await ended
   } catch (error) {
     output = `${error.code}: ${error.message}`
     throw error

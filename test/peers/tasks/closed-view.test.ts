@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { requires } from '../../support/probes.ts'
 import { ENTER_ROOT_WITH_OLD } from '../../support/root-with-old.ts'
 import { describePeer, needs } from '../support/needs.ts'
-import { asUser, runJobs, runMachine } from '../support/task-machine.ts'
+import { asUser, CREATE_APP, JOB_BESIDE_A_JOURNAL, runJobs, runMachine } from '../support/task-machine.ts'
 
 describePeer('a program of a worker without root', needs('ip'), () => {
   describe.each([false, true])('with ephemeral: %s', requires('mount', 'user namespaces'), (ephemeral) => {
@@ -42,6 +42,26 @@ describePeer('a program of a worker without root', needs('ip'), () => {
         },
       )
       expect(outputs).toEqual({ file: '0', directory: '0', all: '0', sys: 'absent' })
+    })
+  })
+
+  describe('with a block in its cwd', requires('mount', 'user namespaces'), () => {
+    const machine = { setup: CREATE_APP, rights: asUser() }
+
+    it('keeps a new journal out of that directory until it has ended', async () => {
+      const { outputs } = await runJobs(machine, { job: JOB_BESIDE_A_JOURNAL })
+      expect(outputs).toEqual({ job: 'DATA_DIRECTORY_OPEN, then opened' })
+    })
+
+    it("does not see the CA of the thread that has started the worker's thread", async () => {
+      const { outputs } = await runJobs(
+        { ...machine, worker: 'test/peers/support/task-worker-in-a-thread.mjs' },
+        {
+          job: { script: '[ -e data/ca.state ] || echo absent', cwd: '/mnt/app' },
+          backup: { script: 'ls /mnt/app/data/ca.state', share: ['/mnt/app/data'] },
+        },
+      )
+      expect(outputs).toEqual({ job: 'absent', backup: '/mnt/app/data/ca.state' })
     })
   })
 })

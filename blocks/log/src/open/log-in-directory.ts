@@ -223,9 +223,6 @@ async function openWithKeys(
     }
     await listen()
   }
-  const held = { directory }
-  // A worker looks at this list, to hide the log and its key from the programs of its tasks.
-  openDirectories().add(held)
   return {
     ...reopenable,
     hasNewKey: opener.hasNewKey(),
@@ -235,9 +232,25 @@ async function openWithKeys(
       await reopenable.reopen()
     },
     release: async () => {
-      openDirectories().delete(held)
       opener.forgetKeys()
       await unlisten()
+    },
+  }
+}
+
+/** Hides the log and its key from each program that a worker starts between the start of `open` and the release. */
+async function hideFromPrograms(directory: string, open: () => Promise<DirectoryLog>): Promise<DirectoryLog> {
+  const held = { directory }
+  openDirectories().add(held)
+  const opened = await open().catch((error: unknown) => {
+    openDirectories().delete(held)
+    throw error
+  })
+  return {
+    ...opened,
+    release: async () => {
+      openDirectories().delete(held)
+      await opened.release()
     },
   }
 }
@@ -255,10 +268,8 @@ export async function openLogInDirectory(kind: LogKind, options: LogDirectoryOpt
     if (isKeyUnset && !isFullyCreated(directory))
       throw unsetUnlockKeyError(kind === 'journal' ? 'openJournal' : 'openRaftStorage')
     prepareDataDirectory(directory, 'journal', RaftLogError)
-    return await retryUntilDirectoryFree(
-      { waitForDirectoryMs },
-      async () => await openWithKeys(kind, directory, unlockKeys, clock),
-    )
+    const open = async (): Promise<DirectoryLog> => await openWithKeys(kind, directory, unlockKeys, clock)
+    return await hideFromPrograms(directory, async () => await retryUntilDirectoryFree({ waitForDirectoryMs }, open))
   } catch (error) {
     unlockKeys?.forget()
     throw withCallerStack(error, RaftLogError)

@@ -50,7 +50,7 @@ const OTHERS_WRITE_BIT = 0o002
 const listNonIgnoredFileNames = (path: string): readonly string[] =>
   readdirSync(path).filter((name) => !IGNORED_NAME_PATTERN.test(name))
 
-const isDataFileOfAnyProgram = (name: string): boolean =>
+export const isDataFileOfAnyProgram = (name: string): boolean =>
   Object.values(DATA_FILE_PATTERNS_BY_OWNER).some((pattern) => pattern.test(name))
 
 /**

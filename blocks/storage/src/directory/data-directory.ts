@@ -26,6 +26,7 @@ import {
   PRIVATE_SUBDIRECTORY_NAME,
   secureExistingDirectory,
 } from './adopt-directory.ts'
+import { checkProgramViews } from './program-views.ts'
 import { describeUnfitPlace, warnOfReplacedFolder } from './replaced-places.ts'
 
 /** Whether the error, or one of its causes, is a full disk. */
@@ -191,6 +192,7 @@ export function prepareDataDirectory(
 ): () => void {
   refuseUnfitPlace(givenPath, program, Refusal)
   try {
+    checkProgramViews(path, Refusal)
     const created = createDirectory(path)
     for (const directory of created) syncParent(directory)
     // A directory that this call has created is private already. Only one that existed needs the checks.

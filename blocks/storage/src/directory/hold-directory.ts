@@ -49,6 +49,10 @@ export async function holdDirectory(
   const closeDescriptor = (): void => {
     if (descriptor !== null) closeSync(descriptor)
   }
+  const held = { directory }
+  // A worker looks at this list, to hide the files of a block from the programs of its tasks. One may start during the
+  // wait for the lock.
+  openDirectories().add(held)
   try {
     const socket = join(path, `${name}.sock`)
     if (!isWindows() && Buffer.byteLength(socket) > MAX_SOCKET_PATH_BYTES)
@@ -63,9 +67,6 @@ export async function holdDirectory(
       throw new Refusal('ALREADY_RUNNING', `${directory} is open in this or another process; ${remedy}`)
     const ownSocket = readFileIdentity(socket)
     const hasLock = (): boolean => readFileIdentity(socket) === ownSocket
-    const held = { directory }
-    // A worker looks at this list, to hide the files of a block from the programs of its tasks.
-    openDirectories().add(held)
     const release = (): void => {
       openDirectories().delete(held)
       try {
@@ -76,6 +77,7 @@ export async function holdDirectory(
     }
     return { path, stateFile, hasLock, release }
   } catch (error) {
+    openDirectories().delete(held)
     closeDescriptor()
     // If the file system cannot hold a socket, the message recommends the last argument instead.
     throw translateSocketError(error, directory, Refusal, 'a store on a database server')

@@ -4,8 +4,9 @@
 
 import { existsSync, realpathSync, statfsSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join, relative, resolve, sep } from 'node:path'
+import { sep } from 'node:path'
 import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { futureRealPath, nearestExisting } from './future-path.ts'
 
 /**
  * The outputs of Next.js and Nitro, an installed package, and a release of Capistrano, which is named by its time.
@@ -32,26 +33,18 @@ function attempt<Result>(search: () => Result): Result | null {
   }
 }
 
-function nearestExisting(path: string): string {
-  const parent = dirname(path)
-  return existsSync(path) || parent === path ? path : nearestExisting(parent)
-}
-
 /**
  * Returns the replaced folder in which a directory lies or would be created, or null. The real path counts, because a
  * release usually links to a folder that stays.
  */
 function findReplacedFolder(directory: string): string | null {
-  const path = resolve(directory)
-  const existing = nearestExisting(path)
-  const realExisting = realpathSync(existing)
-  const real = join(realExisting, relative(existing, path))
+  const real = futureRealPath(directory)
   const found = REPLACED_FOLDER.exec(`${real.replaceAll(sep, '/')}/`)
   if (found === null) return null
   const [match, folder = ''] = found
   const folderPath = nearestExisting(real.slice(0, found.index + match.length))
   // A volume that is mounted below the folder stays.
-  return statSync(realExisting).dev === statSync(folderPath).dev ? folder : null
+  return statSync(nearestExisting(real)).dev === statSync(folderPath).dev ? folder : null
 }
 
 export function warnOfReplacedFolder(directory: string): void {

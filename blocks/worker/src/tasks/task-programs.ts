@@ -10,7 +10,7 @@ import { dirname } from 'node:path'
 import { awaitUnlessAborted, copyData, createSerialQueue, errorCodeOf, onAbort } from '@leastwise/base'
 import { withSafeKill } from '@leastwise/base/node/safe-kill.ts'
 import { unavailable } from '@leastwise/secrets/node/system-error.ts'
-import { warnOfExposedFiles } from '../isolation/exposed-files.ts'
+import { keepNewBlocksOut, warnOfExposedFiles } from '../isolation/exposed-files.ts'
 import type { IsolationPlan } from '../isolation/isolation-request.ts'
 import type { SecretsByName } from '../placing/place-secrets.ts'
 import type { RunningTask } from '../processes/start-task.ts'
@@ -90,6 +90,14 @@ const releasingHomeFirst = (files: ProgramFiles, home: TemporaryHome): ProgramFi
   release: async () => await home.remove().finally(files.release),
 })
 
+const callingFirst = (onRelease: () => void, files: ProgramFiles): ProgramFiles => ({
+  ...files,
+  release: async () => {
+    onRelease()
+    await files.release()
+  },
+})
+
 /**
  * Tests the machine, checks the request, and waits until the program's files are there.
  *
@@ -110,12 +118,14 @@ async function prepareProgram(
     })
   signal.throwIfAborted()
   let provided: ProgramFiles | undefined
+  let allowNewBlocks: (() => void) | undefined
   try {
     const { capabilities, root: filesRoot } = await files.retryWhileFull(probe)
     const isSuperuser = capabilities.root
     // The strongest level comes first.
     const [level = 'directory'] = capabilities.levels
     const request = locateRequest(givenRequest, capabilities, isolation.home)
+    if (level === 'namespace' && !isSuperuser) allowNewBlocks = keepNewBlocksOut(request)
     if (level !== 'directory') warnOfExposedFiles(request, isSuperuser)
     // If the worker is the superuser, the program runs as another user, who gets a copy of the files in `filesRoot`.
     provided = await files.provide({ root: isSuperuser ? filesRoot : undefined, ownValues })
@@ -128,11 +138,12 @@ async function prepareProgram(
     const inode = inodeOf(dirname(directory))
     return {
       plan,
-      files: provided,
+      files: allowNewBlocks === undefined ? provided : callingFirst(allowNewBlocks, provided),
       isLost: () => level === 'namespace' && inodeOf(dirname(directory)) !== inode,
       unwritableDirectories,
     }
   } catch (error) {
+    allowNewBlocks?.()
     await provided?.release().catch(report)
     // The wait for room may have emptied `task.directory`, and `run` may fall back to a program that reads it.
     if (files.isEmptied()) await files.refill()

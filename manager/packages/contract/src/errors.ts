@@ -49,7 +49,8 @@ export const CLUSTER_ERROR_CODES = [
   // Remedy: Correct the path, mount the volume, or create the missing directory first.
   'DATA_DIRECTORY_MISSING',
   // All users can write to a data directory that is not empty. With `multiProcess`, write access for its group is also
-  // refused. Remedy: Check its files and run `chmod 700` on it, or use a new subdirectory.
+  // refused. Or a running program of a task would see a new data directory. Remedy: Check its files and run
+  // `chmod 700` on it, or use a new subdirectory. Open a new one before that program starts.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',

@@ -1,5 +1,6 @@
 // Does for the ready-made worker what `task-worker.mjs` does for the blocks.
 import { openManager, openNode } from 'leastwise'
+import { tryJournalBeside } from '../../../../test/peers/support/late-journal.mjs'
 
 const { jobs } = JSON.parse(process.argv[2])
 const [outputs, warnings] = [{}, []]
@@ -16,9 +17,10 @@ const node = await openNode({
   allowNoIsolation: true,
   ...(ephemeral && { ephemeral }),
 })
-for (const [handler, { script }] of Object.entries(jobs)) {
+for (const [handler, { script, cwd, triesJournal }] of Object.entries(jobs)) {
   node.run(handler, async (task) => {
-    outputs[handler] = (await task.spawn('sh', ['-c', `exec 2>&1; ${script}`])).stdout.trim()
+    const ended = task.spawn('sh', ['-c', `exec 2>&1; ${script}`], { cwd })
+    outputs[handler] = triesJournal ? await tryJournalBeside(cwd, ended) : (await ended).stdout.trim()
   })
   const task = { nodeId: node.id, handler, secrets: { key: 'db' } }
   const { message } = await manager.tasks.ended((await manager.tasks.create(task, { readyWithinMs: 60_000 })).id)

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
-import { asUser, runJobs } from '../../../../test/peers/support/task-machine.ts'
+import { asUser, CREATE_APP, JOB_BESIDE_A_JOURNAL, runJobs } from '../../../../test/peers/support/task-machine.ts'
 import {
   git,
   installIn,
@@ -52,6 +52,13 @@ describe('tasks on the ready-made worker', requires('mount', 'user namespaces'),
       }
       const { outputs, warnings } = await runJobs({ rights, worker }, { a: job, b: job })
       expect({ outputs, warnings }).toEqual({ outputs: { a: `otter ${home}`, b: `otter ${home}` }, warnings: [] })
+    })
+  })
+
+  describePeer('without root', needs('ip'), () => {
+    it('keep a new journal out of their cwd until they have ended', async () => {
+      const { outputs } = await runJobs({ setup: CREATE_APP, rights: asUser(), worker }, { job: JOB_BESIDE_A_JOURNAL })
+      expect(outputs).toEqual({ job: 'DATA_DIRECTORY_OPEN, then opened' })
     })
   })
 

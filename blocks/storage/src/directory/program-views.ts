@@ -1,0 +1,46 @@
+// A program that runs with the worker's user sees whole directories. The blocks that are open at its start are hidden
+// from it, but nothing can be hidden later. So no state is created in its view, and a stored one opens with a warning.
+
+import { existsSync, readdirSync } from 'node:fs'
+import type { ErrorClass } from '@leastwise/base/errors/coded-errors.ts'
+import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { isDataFileOfAnyProgram } from './adopt-directory.ts'
+import { futureRealPath } from './future-path.ts'
+
+/** Whether one running program would read a block at this real path, although it is not meant to. */
+type ProgramView = (realPath: string) => boolean
+
+const VIEWS = Symbol.for('leastwise.program-views')
+const REMEDY = 'open it before the program starts, or give hide a directory above it'
+
+/** The set is global, because each package has a copy of this module. */
+function programViews(): Set<ProgramView> {
+  const shared = globalThis as { [VIEWS]?: Set<ProgramView> }
+  return (shared[VIEWS] ??= new Set())
+}
+
+/** Returns the function to call when the program has ended. */
+export function addProgramView(view: ProgramView): () => void {
+  programViews().add(view)
+  return () => void programViews().delete(view)
+}
+
+function isSeenByProgram(directory: string): boolean {
+  const views = [...programViews()]
+  if (views.length === 0) return false
+  const realPath = futureRealPath(directory)
+  return views.some((sees) => sees(realPath))
+}
+
+const warnedDirectories = new Set<string>()
+
+/** Call it before a directory for a state is created or changed. */
+export function checkProgramViews(directory: string, Refusal: ErrorClass<'DATA_DIRECTORY_OPEN'>): void {
+  if (!isSeenByProgram(directory)) return
+  const problem = `a running program of a task can read and change the files in ${directory}`
+  const hasState = existsSync(directory) && readdirSync(directory).some(isDataFileOfAnyProgram)
+  if (!hasState) throw new Refusal('DATA_DIRECTORY_OPEN', `no state is created, because ${problem}; ${REMEDY}`)
+  if (warnedDirectories.has(directory)) return
+  warnedDirectories.add(directory)
+  emitWarning(`${problem}; ${REMEDY}`, { code: 'LEASTWISE_SHARE' })
+}
