@@ -25,12 +25,8 @@ export function addProgramView(view: ProgramView): () => void {
   return () => void programViews().delete(view)
 }
 
-function isSeenByProgram(directory: string): boolean {
-  const views = [...programViews()]
-  if (views.length === 0) return false
-  const realPath = futureRealPath(directory)
-  return views.some((sees) => sees(realPath))
-}
+const isSeenByProgram = (directory: string): boolean =>
+  [...programViews()].some((sees) => sees(futureRealPath(directory)))
 
 const warnedDirectories = new Set<string>()
 
