@@ -2,7 +2,7 @@
 
 import type { ErrorClass } from '@leastwise/base'
 import type { StateHistory } from './history.ts'
-import { addNewFields } from './initial-fields.ts'
+import { withNewFields } from './initial-fields.ts'
 import type { VersionedDecider, VersionedDeciders } from './rules.ts'
 import { copyOfState, type EncodedState, tryEncodeState } from './state-text.ts'
 
@@ -137,12 +137,13 @@ export class StateReplica {
     const rule = firstStep === undefined ? rules.current : this.#ruleFor(firstStep)
     if (start.checkpoint === null) return { state: copyOfState(rule.initial), version: rule.version }
     const state = start.checkpoint.copy()
-    const { initialNames } = start.checkpoint
-    // Without the checkpoint, this decider would replay its events. If it converts the state, the fields are its job.
-    const { version, migrate, initial } = this.#ruleFor(start)
-    const isConverted = version !== start.version && migrate !== null
-    if (initialNames !== undefined && !isConverted) addNewFields(state, initialNames, initial)
-    if (state !== undefined) return { state, version: start.version }
+    if (state !== undefined) {
+      // Without the checkpoint, this decider would replay its events. If it converts the state, the fields are its job.
+      const { version, migrate, initial } = this.#ruleFor(start)
+      const isConverted = version !== start.version && migrate !== null
+      const { initialNames } = start.checkpoint
+      return { state: isConverted ? state : withNewFields(state, initialNames, initial), version: start.version }
+    }
     // Release 0.2 stored any result of `evolve`, even `undefined`.
     const error = new TypeError('a snapshot holds no state, because evolve once returned nothing')
     const recover = rule.recover ?? rules.current.recover
@@ -163,9 +164,11 @@ export class StateReplica {
 
   /** Converts a state, through each version between, to the version of `target`. */
   #migrate({ state, version }: Stage, target: VersionedDecider): unknown {
-    for (const rule of this.#context.rules.all) {
+    const { all } = this.#context.rules
+    const formerNames = (): readonly string[] | undefined => all.find((rule) => rule.version === version)?.initialNames
+    for (const rule of all) {
       if (rule.version <= version || rule.version > target.version) continue
-      if (rule.migrate !== null) state = rule.migrate(state, version)
+      state = rule.migrate === null ? withNewFields(state, formerNames(), rule.initial) : rule.migrate(state, version)
       version = rule.version
     }
     return state

@@ -73,7 +73,7 @@ export interface Versioned<State = unknown, Event = never> {
    * `STATE_TOO_NEW`. All events of the state are still kept.
    */
   readonly version?: number
-  /** Converts a state of a lower version. Without this function, that state is used unchanged. */
+  /** Converts a state of a lower version. Without this function, that state only gets the new top-level fields of `initial`. */
   readonly migrate?: (state: never, version: number) => State
   /**
    * The decider of the previous version. It applies the stored events of its version, and `migrate` converts the

@@ -8,7 +8,6 @@ import { accessSync, constants, readdirSync, realpathSync, statSync } from 'node
 import { dirname, join } from 'node:path'
 import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { openDirectories } from '@leastwise/storage/directory/open-directories.ts'
-import { addProgramView } from '@leastwise/storage/directory/program-views.ts'
 import { SYSTEM_DIRECTORIES } from './closed-view-script.ts'
 import type { IsolationRequest } from './isolation-request.ts'
 import { SIDE_SUFFIXES } from './isolation-script.ts'
@@ -45,51 +44,23 @@ function listAllBut(named: readonly string[], path: string): readonly string[] {
   return entries.flatMap(({ name }) => listAllBut(named, join(path, name)))
 }
 
-/** What a program with the worker's user sees. */
-interface View {
-  /** The real paths of `cwd` and `share`. */
-  readonly named: readonly string[]
-  /** Whether the program would see a block at this real path, and `share` does not ask for that. */
-  readonly exposes: (block: string) => boolean
-}
-
-/** If `share` names a block's directory, it asks for the blocks inside it too. A backup would lack them in silence. */
-function viewOf(cwd: string, share: readonly string[]): View {
-  const shared = realPathsOf(share)
-  const named = [...realPathsOf([cwd]), ...shared].filter((path) => path !== '/')
-  const sharedBlocks = realPathsOf(listOpenBlocks(), (real) => shared.includes(real))
-  return {
-    named,
-    exposes: (block) => isWithin(block, [...named, ...SYSTEM_DIRECTORIES]) && !isWithin(block, sharedBlocks),
-  }
-}
-
 /**
  * Returns the real paths that hide the open blocks of this process from a program with the worker's user. A directory
- * that `cwd` or `share` names stays visible.
+ * that `cwd` or `share` names stays visible. If `share` names a block's directory, the blocks inside it stay visible too,
+ * because a backup would lack them in silence.
  *
  * @param hidden - Real paths that are hidden already.
  */
 export function listBlocksToHide(cwd: string, share: readonly string[], hidden: readonly string[]): readonly string[] {
-  const { named, exposes } = viewOf(cwd, share)
-  const blocks = realPathsOf(listOpenBlocks(), exposes)
-  const paths = [...new Set(blocks.flatMap((block) => listAllBut(named, block)))]
+  const shared = realPathsOf(share)
+  const named = [...realPathsOf([cwd]), ...shared].filter((path) => path !== '/')
+  const visible = [...named, ...SYSTEM_DIRECTORIES]
+  const blocks = realPathsOf(listOpenBlocks(), (real) => isWithin(real, visible))
+  const sharedBlocks = blocks.filter((block) => shared.includes(block))
+  const otherBlocks = blocks.filter((block) => !isWithin(block, sharedBlocks))
+  const paths = [...new Set(otherBlocks.flatMap((block) => listAllBut(named, block)))]
   // A path inside a hidden directory is no longer there to be covered.
   return paths.filter((path) => !isWithin(path, hidden) && !isWithin(dirname(path), paths))
-}
-
-/** The paths of a request of `task.start`. `hide` has real paths. */
-export type ProgramPaths = Required<Pick<IsolationRequest, 'cwd' | 'hide' | 'share'>>
-
-/**
- * Keeps new blocks out of the view of a program with the worker's user. Call it as soon as `hide` is known, and call
- * the result when the program has ended.
- */
-export function keepNewBlocksOut({ cwd, share, hide }: ProgramPaths): () => void {
-  return addProgramView((block) => {
-    const { named, exposes } = viewOf(cwd, share)
-    return exposes(block) && !named.includes(block) && !isWithin(block, hide)
-  })
 }
 
 /** Each problem warns once, because each task may have other paths. */
@@ -116,8 +87,11 @@ export function warnOfWorkerInUsr(hidden: readonly string[]): void {
   )
 }
 
-/** Warns of each kind of file that this request of `task.start` leaves open. */
-export function warnOfExposedFiles({ hide, share, cwd }: ProgramPaths, isRoot: boolean): void {
+/** Warns of each kind of file that this request of `task.start` leaves open. `hide` has real paths. */
+export function warnOfExposedFiles(
+  { hide, share, cwd }: Required<Pick<IsolationRequest, 'cwd' | 'hide' | 'share'>>,
+  isRoot: boolean,
+): void {
   const shared = realPathsOf([cwd, ...share])
   // Hiding a single file covers only the file that is there now. A later file in a reachable directory is visible.
   warnOf(

@@ -17,6 +17,11 @@ function newDirectory(): string {
 
 type Fields = Record<string, unknown>
 const merging = { initial: {} as Fields, evolve: (state: Fields, event: Fields): Fields => ({ ...state, ...event }) }
+/** Its first event removes `draft`, and its states are frozen. */
+const withDraft = {
+  initial: { draft: true } as Fields,
+  evolve: ({ draft: _draft, ...state }: Fields, event: Fields): Fields => Object.freeze({ ...state, ...event }),
+}
 
 describe.each([
   ['a directory', () => ({ directory: newDirectory() })],
@@ -91,16 +96,17 @@ describe.each([
   })
 
   it.each([
-    ['alone', {}, { euros: 2, tags: [] }],
-    ['with previous', { previous: merging }, { euros: 2 }],
-  ])('gets the same state from a snapshot as from its events, for a new version %s', async (_, more, expected) => {
+    ['alone', {}],
+    ['with previous', { previous: withDraft }],
+  ])('gets a new field from a snapshot and from events, for a new version %s', async (_, more) => {
+    const expected = { euros: 2, tags: [] }
     for (const hasSnapshot of [false, true]) {
-      const options = { ...createPlace(), ...merging, unlockKey }
+      const options = { ...createPlace(), ...withDraft, unlockKey }
       const old = await openJournal(options)
       await old.append({ euros: 2 })
       if (hasSnapshot) await old.lock({ unlockKey })
       await old.close()
-      const updatedOptions = { ...options, ...more, version: 2, initial: { tags: [] } as Fields }
+      const updatedOptions = { ...options, ...more, version: 2, initial: { draft: true, tags: [] } as Fields }
       const updated = await openJournal(updatedOptions)
       expect(updated.state).toEqual(expected)
       await updated.append({ cents: 5 })
