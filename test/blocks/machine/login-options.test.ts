@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto'
 import { text } from 'node:stream/consumers'
-import { type ConnectionOptions, connect, createServer } from 'node:tls'
+import { type ConnectionOptions, connect, createServer, getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { memoryStore, openIdentity } from 'leastwise/identity/node'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { addressOf, codeOf } from './grpc-support.ts'
 import { closedAtEnd, machineOptions, memoryCa, wrong } from './support.ts'
 
@@ -43,8 +43,32 @@ describe('identity.tls', () => {
   it('refuses an inherited or hidden ca, which Node would ignore', async () => {
     const me = closedAtEnd(await openIdentity(machineOptions(await memoryCa())))
     const inherited = [me.trustBundle, undefined].map((ca) => Object.create({ ca }) as object)
-    for (const options of [...inherited, Object.defineProperty({}, 'ca', { value: me.trustBundle })])
+    const behindProxy = new Proxy({}, { get: (_, name) => (name === 'ca' ? me.trustBundle : undefined) })
+    for (const options of [...inherited, behindProxy, Object.defineProperty({}, 'ca', { value: me.trustBundle })])
       expect(() => me.tls(options)).toThrow('ca is empty or inherited')
+  })
+
+  it('trusts nobody while a getter ca is empty', async () => {
+    const ca = await memoryCa()
+    const me = closedAtEnd(await openIdentity(machineOptions(ca)))
+    const { trust, logIn } = await startDatabase(ca.trustBundle)
+    const defaultRoots = getCACertificates()
+    setDefaultCACertificates([trust.ca])
+    onTestFinished(() => setDefaultCACertificates(defaultRoots))
+    let roots = trust.ca
+    const options = me.tls({
+      servername: trust.servername,
+      get ca() {
+        return roots
+      },
+    })
+    const { serialNumber } = new X509Certificate(me.certificate)
+    expect([await logIn(options), await logIn(me.tls({ servername: trust.servername }))]).toEqual([
+      serialNumber,
+      serialNumber,
+    ])
+    roots = ''
+    expect(await logIn(options)).toMatch(/^(SELF_SIGNED_CERT_IN_CHAIN|UNABLE_TO_VERIFY_LEAF_SIGNATURE)$/)
   })
 
   it('gives the getters to a clone of the same prototype, which can still take another certificate', async () => {

@@ -146,7 +146,9 @@ it.each([
   ['clientOptions', [{ role: 'worker' }]],
   ['dispatcher', [undici, { role: 'worker' }, {}]],
   ['grpcChannel', [grpc, { target: '127.0.0.1:1' }]],
+  ['tls', [{}]],
   ['serverOptions', [{}]],
+  ['serveHttps', [{}, respond]],
   ['serveGrpc', [grpc, new grpc.Server(), {}]],
 ] as const)('%s refuses a limit in a surplus argument', async (name, given) => {
   const { me } = await openServer()

@@ -227,8 +227,9 @@ export function createIdentityTls(
       const agent = agentFor(poolKeyOf(wantedServer), () => hotAgent(hot, checksFor(wantedServer)).agent)
       return { ...refuseOtherAgents(), agent }
     },
-    tls: <Options extends object>(options: Options = {} as Options) => {
+    tls: <Options extends object>(options: Options = {} as Options, ...surplus: readonly unknown[]) => {
       block.checkOpen()
+      checkNoSurplusArgument('identity.tls', surplus)
       return withCurrentCertificate(options, () => (isOpen ? hot.serverOptions() : null))
     },
     peerOf: createPeerOf(memberGate, block, onPeer),

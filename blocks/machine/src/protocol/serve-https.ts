@@ -10,6 +10,7 @@ import {
   type Clock,
   checkArgument,
   checkAwaited,
+  checkNoSurplusArgument,
   errorCodeOf,
   FUNCTION,
   OBJECT,
@@ -229,7 +230,8 @@ function withStreams(server: Server, onClose: () => void, onListen: () => void):
 
 export const serveHttpsWith =
   (parts: ServerParts): OpenIdentity['serveHttps'] =>
-  (options = {}, listener?) => {
+  (options = {}, listener?, ...surplus: readonly unknown[]) => {
+    checkNoSurplusArgument(CALL, surplus)
     const routes = routesFor(options, parts)
     checkArgument(CALL, 'listener', listener, optional(FUNCTION))
     // This server takes each connection, so that it can tell a refused client the reason.

@@ -19,12 +19,24 @@ const isSamePem = (value: unknown, current: Buffer | string): boolean =>
 
 /** Node trusts the public CAs unless an own, enumerable `ca` has a value. Only a program that omits `ca` means that. */
 function checkRoots(options: { readonly ca?: unknown }): void {
-  const isPresent = layersOf(options).some((layer) => Object.hasOwn(layer, 'ca'))
+  const isPresent = options.ca !== undefined || layersOf(options).some((layer) => Object.hasOwn(layer, 'ca'))
   const isUsedByNode = Object.keys(options).includes('ca') && Boolean(options.ca)
   if (isPresent && !isUsedByNode)
     throw new TypeError(
       "identity.tls: ca is empty or inherited; pass the server's root in a plain object, or omit ca to trust the public CAs",
     )
+}
+
+/** A getter `ca` may be empty later, as during a rewrite of its file. With an empty list, Node then trusts nobody. */
+function rootsOf(options: object): PropertyDescriptorMap {
+  const field = Object.getOwnPropertyDescriptor(options, 'ca')
+  if (field?.get === undefined) return {}
+  function get(this: object): unknown {
+    const roots: unknown = Reflect.get(options, 'ca', this)
+    const isUsedByNode = Boolean(roots)
+    return isUsedByNode ? roots : []
+  }
+  return { ca: { ...field, get } }
 }
 
 /** Returns the fields of the application's options, with getters as getters, and with two safe defaults. */
@@ -75,6 +87,6 @@ export function withCurrentCertificate<Options extends object>(
     {},
     { constructor: { value: Object, writable: true }, cert: setterOf('cert'), key: setterOf('key') },
   )
-  const properties = { ...fieldsOf(options), cert: getterOf('cert'), key: getterOf('key') }
+  const properties = { ...fieldsOf(options), ...rootsOf(options), cert: getterOf('cert'), key: getterOf('key') }
   return Object.create(prototype, properties) as CurrentCertificate & Options
 }
