@@ -119,7 +119,7 @@ export const RAFT_LOG_ERROR_CODES = [
   // would replace it, or no shell has expanded its path. Remedy: Correct the path, or create or restore the directory.
   'DATA_DIRECTORY_MISSING',
   // Every user can write to the directory, and it is not empty. Or a running program of a task would see the new
-  // state. Remedy: Check its files and run `chmod 700` on it, or open it before that program starts.
+  // state. Remedy: Check its files and run `chmod 700` on it. For a program, open the state first, or use `hide`.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only.
   // Remedy: Give this user write access, or choose another directory.

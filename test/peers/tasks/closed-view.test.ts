@@ -53,15 +53,16 @@ describePeer('a program of a worker without root', needs('ip'), () => {
       expect(outputs).toEqual({ job: 'DATA_DIRECTORY_OPEN, then opened' })
     })
 
-    it("does not see the CA of the thread that has started the worker's thread", async () => {
+    it("neither sees nor writes the CA of the thread that has started the worker's thread", async () => {
       const { outputs } = await runJobs(
         { ...machine, worker: 'test/peers/support/task-worker-in-a-thread.mjs' },
         {
           job: { script: '[ -e data/ca.state ] || echo absent', cwd: '/mnt/app' },
+          write: { script: 'touch data/report 2>/dev/null || echo refused', cwd: '/mnt/app' },
           backup: { script: 'ls /mnt/app/data/ca.state', share: ['/mnt/app/data'] },
         },
       )
-      expect(outputs).toEqual({ job: 'absent', backup: '/mnt/app/data/ca.state' })
+      expect(outputs).toEqual({ job: 'absent', write: 'refused', backup: '/mnt/app/data/ca.state' })
     })
   })
 })

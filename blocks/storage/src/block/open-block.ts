@@ -203,7 +203,8 @@ async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, 
     }
   }
   const directory = resolve(resolveDataDirectory(options.directory))
-  const removeIfNew = prepareDataDirectory(directory, name === 'identity' ? name : 'block', Refusal, options.directory)
+  const owner = name === 'identity' ? name : 'block'
+  const removeIfNew = prepareDataDirectory(directory, owner, Refusal, options.directory, `${name}.`)
   const held = await retryUntilDirectoryFree(
     { waitForDirectoryMs },
     async () => await holdDirectory(directory, name, Refusal),

@@ -50,7 +50,10 @@ const OTHERS_WRITE_BIT = 0o002
 const listNonIgnoredFileNames = (path: string): readonly string[] =>
   readdirSync(path).filter((name) => !IGNORED_NAME_PATTERN.test(name))
 
-export const isDataFileOfAnyProgram = (name: string): boolean =>
+export const isDataFileOf = (program: DirectoryOwnerKind, name: string): boolean =>
+  DATA_FILE_PATTERNS_BY_OWNER[program].test(name)
+
+const isDataFileOfAnyProgram = (name: string): boolean =>
   Object.values(DATA_FILE_PATTERNS_BY_OWNER).some((pattern) => pattern.test(name))
 
 /**
@@ -106,7 +109,7 @@ export function secureExistingDirectory(
   user: number,
   Refusal: DirectoryErrorClass,
 ): void {
-  const isOwn = (name: string): boolean => DATA_FILE_PATTERNS_BY_OWNER[program].test(name)
+  const isOwn = (name: string): boolean => isDataFileOf(program, name)
   // The file names are read before the directory's mode. Between the two reads, another process may restrict the
   // permissions and then add files. In the opposite order, the directory would then seem both writable for all users
   // and not empty.

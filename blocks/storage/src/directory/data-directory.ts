@@ -23,6 +23,7 @@ import { isError } from '@leastwise/base/realms.ts'
 import {
   type DirectoryErrorClass,
   type DirectoryOwnerKind,
+  isDataFileOf,
   PRIVATE_SUBDIRECTORY_NAME,
   secureExistingDirectory,
 } from './adopt-directory.ts'
@@ -181,6 +182,7 @@ function refuseUnfitPlace(path: string, program: DirectoryOwnerKind, Refusal: Di
  * directories in the path are created.
  *
  * @param givenPath - The path as the application has given it, if the caller has made `path` absolute.
+ * @param filePrefix - How the files of this state begin, if several blocks may share the directory.
  * @returns a function to call if the start fails. It removes the directories that this call created, if they are still
  * empty.
  */
@@ -189,10 +191,11 @@ export function prepareDataDirectory(
   program: DirectoryOwnerKind,
   Refusal: DirectoryErrorClass,
   givenPath: string = path,
+  filePrefix = '',
 ): () => void {
   refuseUnfitPlace(givenPath, program, Refusal)
   try {
-    checkProgramViews(path, Refusal)
+    checkProgramViews(path, (name) => isDataFileOf(program, name) && name.startsWith(filePrefix), Refusal)
     const created = createDirectory(path)
     for (const directory of created) syncParent(directory)
     // A directory that this call has created is private already. Only one that existed needs the checks.

@@ -4,14 +4,13 @@
 import { existsSync, readdirSync } from 'node:fs'
 import type { ErrorClass } from '@leastwise/base/errors/coded-errors.ts'
 import { emitWarning } from '@leastwise/base/node/warning.ts'
-import { isDataFileOfAnyProgram } from './adopt-directory.ts'
 import { futureRealPath } from './future-path.ts'
 
 /** Whether one running program would read a block at this real path, although it is not meant to. */
 type ProgramView = (realPath: string) => boolean
 
 const VIEWS = Symbol.for('leastwise.program-views')
-const REMEDY = 'open it before the program starts, or give hide a directory above it'
+const REMEDY = 'open it before the program starts, or create the directory and give it to hide'
 
 /** The set is global, because each package has a copy of this module. */
 function programViews(): Set<ProgramView> {
@@ -30,11 +29,19 @@ const isSeenByProgram = (directory: string): boolean =>
 
 const warnedDirectories = new Set<string>()
 
-/** Call it before a directory for a state is created or changed. */
-export function checkProgramViews(directory: string, Refusal: ErrorClass<'DATA_DIRECTORY_OPEN'>): void {
+/**
+ * Call it before a directory for a state is created or changed.
+ *
+ * @param isStateFile - Whether a file with this name belongs to the state that is to open.
+ */
+export function checkProgramViews(
+  directory: string,
+  isStateFile: (name: string) => boolean,
+  Refusal: ErrorClass<'DATA_DIRECTORY_OPEN'>,
+): void {
   if (!isSeenByProgram(directory)) return
   const problem = `a running program of a task can read and change the files in ${directory}`
-  const hasState = existsSync(directory) && readdirSync(directory).some(isDataFileOfAnyProgram)
+  const hasState = existsSync(directory) && readdirSync(directory).some(isStateFile)
   if (!hasState) throw new Refusal('DATA_DIRECTORY_OPEN', `no state is created, because ${problem}; ${REMEDY}`)
   if (warnedDirectories.has(directory)) return
   warnedDirectories.add(directory)

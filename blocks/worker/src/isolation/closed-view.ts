@@ -22,9 +22,12 @@ const mountLine = (source: string, target: string, type: string, options: string
     )
     .join(' ')
 
-/** Covers a directory with an empty tmpfs, and a file with `emptyFile`. */
+/**
+ * Covers a directory with an empty tmpfs, and a file with `emptyFile`. The task owns that tmpfs, so its mode must
+ * refuse a write, which would be lost in silence.
+ */
 function hidingLine(path: string, emptyFile: string): string {
-  if (locate(path).isDirectory) return mountLine('hidden', path, 'tmpfs', 'size=64k,mode=0755')
+  if (locate(path).isDirectory) return mountLine('hidden', path, 'tmpfs', 'size=64k,mode=0555')
   return mountLine(emptyFile, path, 'none', 'bind')
 }
 

@@ -87,11 +87,11 @@ export function warnOfWorkerInUsr(hidden: readonly string[]): void {
   )
 }
 
-/** Warns of each kind of file that this request of `task.start` leaves open. `hide` has real paths. */
-export function warnOfExposedFiles(
-  { hide, share, cwd }: Required<Pick<IsolationRequest, 'cwd' | 'hide' | 'share'>>,
-  isRoot: boolean,
-): void {
+/** The paths of a request of `task.start`. `hide` has real paths. */
+export type ProgramPaths = Required<Pick<IsolationRequest, 'cwd' | 'hide' | 'share'>>
+
+/** Warns of each kind of file that this request leaves open. */
+export function warnOfExposedFiles({ hide, share, cwd }: ProgramPaths, isRoot: boolean): void {
   const shared = realPathsOf([cwd, ...share])
   // Hiding a single file covers only the file that is there now. A later file in a reachable directory is visible.
   warnOf(
