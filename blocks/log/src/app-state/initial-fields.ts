@@ -14,25 +14,39 @@ function hasNamedFields(state: unknown): state is Record<string, unknown> {
 export const fieldNamesOf = (state: unknown): readonly string[] | undefined =>
   hasNamedFields(state) ? Object.keys(state) : undefined
 
-/**
- * Returns the state with each field of `initial` that is neither in that state nor among the former names. It changes
- * the state in place, unless that is frozen.
- */
+type Fields = readonly (readonly [name: string, value: unknown])[]
+
+function findNewFields(state: unknown, formerNames: readonly string[] | undefined, initial: EncodedState): Fields {
+  if (formerNames === undefined || !hasNamedFields(state)) return []
+  const initialState = copyOfState(initial)
+  if (!hasNamedFields(initialState)) return []
+  const knownNames = new Set(formerNames)
+  return Object.entries(initialState).filter(([name]) => !knownNames.has(name) && !Object.hasOwn(state, name))
+}
+
+function defineFields(state: unknown, fields: Fields): unknown {
+  // An assignment fails for `__proto__`, and for each field of a frozen `Object.prototype`.
+  for (const [name, value] of fields)
+    Object.defineProperty(state, name, { value, configurable: true, enumerable: true, writable: true })
+  return state
+}
+
+/** Adds each field of `initial` that is neither in the state nor among the former names. Returns the same state. */
+export function addNewFields(
+  state: unknown,
+  formerNames: readonly string[] | undefined,
+  initial: EncodedState,
+): unknown {
+  return defineFields(state, findNewFields(state, formerNames, initial))
+}
+
+/** Like {@link addNewFields}, for a result of `evolve`, which may be frozen or a constant. It does not change that. */
 export function withNewFields(
   state: unknown,
   formerNames: readonly string[] | undefined,
   initial: EncodedState,
 ): unknown {
-  if (formerNames === undefined || !hasNamedFields(state)) return state
-  const initialState = copyOfState(initial)
-  if (!hasNamedFields(initialState)) return state
-  const knownNames = new Set(formerNames)
-  const fields = Object.entries(initialState).filter(([name]) => !knownNames.has(name) && !Object.hasOwn(state, name))
+  const fields = findNewFields(state, formerNames, initial)
   if (fields.length === 0) return state
-  const result = Object.isExtensible(state) ? state : { ...state }
-  for (const [name, value] of fields) {
-    // An assignment fails for `__proto__`, and for each field of a frozen `Object.prototype`.
-    Object.defineProperty(result, name, { value, configurable: true, enumerable: true, writable: true })
-  }
-  return result
+  return defineFields(Object.setPrototypeOf({ ...(state as object) }, Reflect.getPrototypeOf(state as object)), fields)
 }

@@ -2,7 +2,7 @@
 
 import type { ErrorClass } from '@leastwise/base'
 import type { StateHistory } from './history.ts'
-import { withNewFields } from './initial-fields.ts'
+import { addNewFields, withNewFields } from './initial-fields.ts'
 import type { VersionedDecider, VersionedDeciders } from './rules.ts'
 import { copyOfState, type EncodedState, tryEncodeState } from './state-text.ts'
 
@@ -142,7 +142,7 @@ export class StateReplica {
       const { version, migrate, initial } = this.#ruleFor(start)
       const isConverted = version !== start.version && migrate !== null
       const { initialNames } = start.checkpoint
-      return { state: isConverted ? state : withNewFields(state, initialNames, initial), version: start.version }
+      return { state: isConverted ? state : addNewFields(state, initialNames, initial), version: start.version }
     }
     // Release 0.2 stored any result of `evolve`, even `undefined`.
     const error = new TypeError('a snapshot holds no state, because evolve once returned nothing')

@@ -117,6 +117,17 @@ describe.each([
     }
   })
 
+  it('adds no new field to a constant that the previous evolve returns', async () => {
+    const empty: Fields = { count: 0 }
+    const previous = { initial: { count: 1 } as Fields, evolve: (): Fields => empty }
+    const place = { ...createPlace(), unlockKey }
+    const old = await openJournal({ ...place, ...previous })
+    await old.append('reset')
+    await old.close()
+    await using updated = await openJournal({ ...place, ...merging, version: 2, previous, initial: { names: [] } })
+    expect([updated.state, empty]).toEqual([{ count: 0, names: [] }, { count: 0 }])
+  })
+
   it('leaves the fields of a new version to migrate', async () => {
     const options = { ...createPlace(), ...merging, unlockKey }
     const old = await openJournal(options)
