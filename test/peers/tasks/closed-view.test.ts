@@ -58,7 +58,7 @@ describePeer('a program of a worker without root', needs('ip'), () => {
         { ...machine, worker: 'test/peers/support/task-worker-in-a-thread.mjs' },
         {
           job: { script: '[ -e data/ca.state ] || echo absent', cwd: '/mnt/app' },
-          write: { script: 'touch data/report 2>/dev/null || echo refused', cwd: '/mnt/app' },
+          write: { script: '{ chmod u+w data; touch data/report; } 2>/dev/null || echo refused', cwd: '/mnt/app' },
           backup: { script: 'ls /mnt/app/data/ca.state', share: ['/mnt/app/data'] },
         },
       )

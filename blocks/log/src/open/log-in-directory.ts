@@ -267,7 +267,7 @@ export async function openLogInDirectory(kind: LogKind, options: LogDirectoryOpt
     const isKeyUnset = unlockKey === undefined && 'unlockKey' in options
     if (isKeyUnset && !isFullyCreated(directory))
       throw unsetUnlockKeyError(kind === 'journal' ? 'openJournal' : 'openRaftStorage')
-    prepareDataDirectory(directory, 'journal', RaftLogError)
+    prepareDataDirectory(directory, 'journal', RaftLogError, directory, 'keys')
     const open = async (): Promise<DirectoryLog> => await openWithKeys(kind, directory, unlockKeys, clock)
     return await hideFromPrograms(directory, async () => await retryUntilDirectoryFree({ waitForDirectoryMs }, open))
   } catch (error) {

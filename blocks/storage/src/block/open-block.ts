@@ -204,7 +204,8 @@ async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, 
   }
   const directory = resolve(resolveDataDirectory(options.directory))
   const owner = name === 'identity' ? name : 'block'
-  const removeIfNew = prepareDataDirectory(directory, owner, Refusal, options.directory, `${name}.`)
+  const stateFile = name === 'identity' ? 'identity.key' : `${name}.state`
+  const removeIfNew = prepareDataDirectory(directory, owner, Refusal, options.directory, stateFile)
   const held = await retryUntilDirectoryFree(
     { waitForDirectoryMs },
     async () => await holdDirectory(directory, name, Refusal),

@@ -182,7 +182,7 @@ function refuseUnfitPlace(path: string, program: DirectoryOwnerKind, Refusal: Di
  * directories in the path are created.
  *
  * @param givenPath - The path as the application has given it, if the caller has made `path` absolute.
- * @param filePrefix - How the files of this state begin, if several blocks may share the directory.
+ * @param stateFile - The file that shows that the state exists. By default, each file of this kind of program does.
  * @returns a function to call if the start fails. It removes the directories that this call created, if they are still
  * empty.
  */
@@ -191,11 +191,13 @@ export function prepareDataDirectory(
   program: DirectoryOwnerKind,
   Refusal: DirectoryErrorClass,
   givenPath: string = path,
-  filePrefix = '',
+  stateFile?: string,
 ): () => void {
   refuseUnfitPlace(givenPath, program, Refusal)
+  const isStateFile = (name: string): boolean =>
+    stateFile === undefined ? isDataFileOf(program, name) : name === stateFile
   try {
-    checkProgramViews(path, (name) => isDataFileOf(program, name) && name.startsWith(filePrefix), Refusal)
+    checkProgramViews(path, isStateFile, Refusal)
     const created = createDirectory(path)
     for (const directory of created) syncParent(directory)
     // A directory that this call has created is private already. Only one that existed needs the checks.

@@ -23,11 +23,12 @@ const mountLine = (source: string, target: string, type: string, options: string
     .join(' ')
 
 /**
- * Covers a directory with an empty tmpfs, and a file with `emptyFile`. The task owns that tmpfs, so its mode must
- * refuse a write, which would be lost in silence.
+ * Covers a directory with an empty tmpfs, and a file with `emptyFile`. The task owns that tmpfs, and a write to it would
+ * be lost in silence. So it is read-only, unless it must get a mount point.
  */
-function hidingLine(path: string, emptyFile: string): string {
-  if (locate(path).isDirectory) return mountLine('hidden', path, 'tmpfs', 'size=64k,mode=0555')
+function hidingLine(path: string, emptyFile: string, getsMountPoint = false): string {
+  const options = `${getsMountPoint ? 'rw' : 'ro'},size=64k,mode=0555`
+  if (locate(path).isDirectory) return mountLine('hidden', path, 'tmpfs', options)
   return mountLine(emptyFile, path, 'none', 'bind')
 }
 
@@ -110,7 +111,7 @@ function ownLines(request: ViewRequest, share: readonly string[], shareAndCwd: r
   return [
     mountLine(source, firstMountPoint, 'none', `bind,ro,nosuid,nodev,noexec,${MADE}`),
     // Hide these at their original paths, so that they are also hidden inside a shared parent directory.
-    ...hidden.map((path) => hidingLine(path, EMPTY_FILE)),
+    ...hidden.map((path) => hidingLine(path, EMPTY_FILE, isCovered && isWithin(place, [path]))),
     ...shared.flatMap((path, index) => pinningLines(path, index, pinned, hidden)),
     ...shared.map((path) => mountLine(path, VIEW_ROOT + path, 'none', `rbind,${MADE}`)),
     ...(isCovered ? [mountLine(firstMountPoint, VIEW_ROOT + place, 'none', `bind,${MADE}`)] : []),

@@ -3,7 +3,7 @@
 // A mount follows its directory, and not a path. So a directory counts by its inode: a link may change while the program
 // runs, and a hidden directory may be replaced.
 
-import { statSync } from 'node:fs'
+import { type BigIntStats, closeSync, constants, fstatSync, openSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { openDirectories } from '@leastwise/storage/directory/open-directories.ts'
 import { addProgramView } from '@leastwise/storage/directory/program-views.ts'
@@ -12,11 +12,13 @@ import type { ProgramPaths } from './exposed-files.ts'
 import { isWithin } from './paths.ts'
 import { findTemporaryDirectory } from './temporary-directories.ts'
 
+const statOf = (path: string): BigIntStats => statSync(path, { bigint: true })
+
 /** A path that is missing or out of reach is left out. */
-function inodesOf(paths: readonly string[]): ReadonlySet<string> {
+function inodesOf(paths: readonly string[], stat = statOf): ReadonlySet<string> {
   const inodes = paths.flatMap((path) => {
     try {
-      const { dev, ino } = statSync(path, { bigint: true })
+      const { dev, ino } = stat(path)
       return [`${dev}:${ino}`]
     } catch {
       return []
@@ -34,8 +36,13 @@ export function keepNewBlocksOut({ cwd, share, hide }: ProgramPaths): () => void
   // As `cwd`, a temporary directory is the program's own.
   const visible = inodesOf(findTemporaryDirectory(cwd) === undefined ? [cwd, ...share] : share)
   const shared = inodesOf(share)
-  const hidden = inodesOf(hide)
-  return addProgramView((block) => {
+  const cleanup = new DisposableStack()
+  // A hidden directory stays open. After its removal, a new directory could otherwise get its inode.
+  const hidden = inodesOf(hide, (path) => {
+    const descriptor = cleanup.adopt(openSync(path, constants.O_RDONLY | constants.O_DIRECTORY), closeSync)
+    return fstatSync(descriptor, { bigint: true })
+  })
+  const removeView = addProgramView((block) => {
     const above = inodesOf(withParents(block))
     if (!above.isDisjointFrom(hidden)) return false
     if (above.isDisjointFrom(visible)) return isWithin(block, SYSTEM_DIRECTORIES)
@@ -43,4 +50,6 @@ export function keepNewBlocksOut({ cwd, share, hide }: ProgramPaths): () => void
     const blocks = inodesOf([block, ...Array.from(openDirectories(), ({ directory }) => directory)])
     return above.intersection(shared).isDisjointFrom(blocks)
   })
+  cleanup.defer(removeView)
+  return () => cleanup.dispose()
 }

@@ -4,6 +4,7 @@ import {
   mkdtempDisposableSync,
   realpathSync,
   renameSync,
+  rmdirSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -27,8 +28,8 @@ describe.each(STATES)('%s beside a running program without root', requires('POSI
   it("is not created in the program's view, also behind a link or beside other files", async () => {
     const [app, link] = [realpathSync(tempDir()), join(tempDir(), 'link')]
     symlinkSync(app, link)
-    mkdirSync(join(app, 'used/tasks'), { recursive: true })
-    writeFileSync(join(app, 'used/tokens.state'), '')
+    mkdirSync(join(app, 'used/log'), { recursive: true })
+    for (const name of ['ca.key', 'tokens.state']) writeFileSync(join(app, 'used', name), '')
     const [endFirst, endSecond] = [startProgram({ cwd: app }), startProgram({ share: [app] })]
     for (const directory of [join(app, 'data/new'), join(link, 'data'), join(app, 'used'), app])
       await expect(open(directory)).rejects.toMatchObject({ code: 'DATA_DIRECTORY_OPEN' })
@@ -54,9 +55,10 @@ describe.each(STATES)('%s beside a running program without root', requires('POSI
   it('is not created in a directory that has replaced a hidden one', async () => {
     const app = realpathSync(tempDir())
     const directory = join(app, 'data')
-    await openAndClose(directory)
+    mkdirSync(directory)
     startProgram({ cwd: app, hide: [directory] })
-    renameSync(directory, join(app, 'former'))
+    rmdirSync(directory)
+    mkdirSync(directory)
     await expect(open(directory)).rejects.toThrow('a running program')
   })
 
