@@ -176,13 +176,14 @@ export function createServiceClients(
 
   return {
     agent: (callee, options, ...surplus: readonly unknown[]) => {
-      checkNoSurplusArgument('tls.agent', surplus)
       const { hot, servername, agent } = callerOf(
         'tls.agent',
         validateOptions<AnyCallee>('tls.agent', callee, CALLEE_OPTION_TYPES),
       )
       // As a callback of `map`, this function gets an index in place of the options.
-      if (options === undefined || typeof options === 'number') return agent
+      if (typeof options === 'number') return agent
+      checkNoSurplusArgument('tls.agent', surplus)
+      if (options === undefined) return agent
       checkClientSettings('tls.agent', 'options', options)
       return createAgent(hot, { ...options, servername })
     },
