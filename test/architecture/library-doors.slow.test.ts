@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { inPackages, PACKAGES, ROOT, readText } from './repository.ts'
+import { inPackages, PACKAGES, pathsBelow, ROOT, readText } from './repository.ts'
 
 describe('the arrows between the packages', () => {
   const sources = PACKAGES.flatMap((name) =>
@@ -20,4 +20,20 @@ describe('the arrows between the packages', () => {
       expect(doors, 'a declared dependency is really used').not.toEqual([])
     },
   )
+})
+
+// Test files share their modules. So one failed import of that library would fail each later file of the same worker.
+it('each test loads the polyfill before @peculiar/x509', () => {
+  const paths = ['test', 'manager/test'].flatMap((folder) => pathsBelow(folder).map((path) => join(folder, path)))
+  const sources = paths.filter((path) => path.endsWith('.ts') && !path.includes('node_modules'))
+  const importers = sources.flatMap((path) => {
+    const text = readText(path)
+    const at = text.search(/^(import .*|\}) from '@peculiar\/x509'$/m)
+    return at < 0 ? [] : [{ path, before: text.slice(0, at) }]
+  })
+  expect(importers.length).toBeGreaterThan(3)
+  const unprepared = importers.filter(
+    ({ before }) => !/^import '(reflect-metadata|leastwise\/identity\/x509)'$/m.test(before),
+  )
+  expect(unprepared.map(({ path }) => path)).toEqual([])
 })

@@ -1,3 +1,5 @@
+// This loads the polyfill without which the import of `@peculiar/x509` fails.
+import 'leastwise/identity/x509'
 import { webcrypto } from 'node:crypto'
 import {
   AuthorityKeyIdentifierExtension,
