@@ -14,13 +14,13 @@ import { endWithCertificate } from './end-with-certificate.ts'
 import type { DialOptions, HotTlsOptions, OwnedHotTls, SwappablePool, SwappableServer } from './hot-tls-types.ts'
 import { createLiveConnections, type LiveConnections } from './live-connections.ts'
 import { readManagerTrust } from './manager-check.ts'
+import { peerCertificateOf } from './peer-certificate.ts'
 import { poolFor } from './pool-key.ts'
 import { type Leaf, type PresentedIdentity, presentIdentity, withRoot } from './presented-identity.ts'
 import { hideKeyOf } from './private-fields.ts'
 import { refusalBy } from './refusal.ts'
 import { secureWithin } from './secure-within.ts'
 import { allChecks } from './server-checks.ts'
-import { shownBy } from './shown-by.ts'
 import { contextSettingsOf, DIAL_SETTINGS, withSettings } from './stock-settings.ts'
 import { clientChecks, patientConnect, serverChecks, type TlsIdentity } from './tls-options.ts'
 import { ALPN_PROTOCOLS, SERVER_NAME, TIME_LIMIT } from './tls-rules.ts'
@@ -208,7 +208,7 @@ function connectToServer(
 /** Lets a new connection end when the peer's certificate expires. With `drains`, our own expiry ends it too. */
 function planEndAtExpiry({ drains, connections }: SharedTls, socket: TLSSocket, ownLeaf: Leaf): void {
   // `getPeerX509Certificate` is not used, because it removes the rest of the chain for later callers, and leaks it.
-  const peerExpiry = shownBy(socket)?.valid_to
+  const peerExpiry = peerCertificateOf(socket)?.valid_to
   const plan = { latest: drains ? ownLeaf.notAfter : Infinity, finish: connections.finish }
   const peerNotAfter = peerExpiry === undefined ? Infinity : Date.parse(peerExpiry)
   if (peerExpiry !== undefined || drains) endWithCertificate(socket, peerNotAfter, systemClock.now, plan)
