@@ -92,25 +92,27 @@ describe('bundlers without configuration', () => {
 
 const MINIFIED = { bundle: true, minify: true, format: 'esm', platform: 'node', logLevel: 'error' } as const
 
+// These limits are there to catch an accidental import, so each is about a tenth above the size. If a fix or a feature
+// reaches a limit, raise the limit, and do not shorten the code.
 describe('a minified bundle', () => {
   it.each([
-    ['createNodeKey, systemVerifier', 24, 'identity'],
-    ['openIdentity', 280, 'identity'],
-    ['openJoinTokens', 83, 'tokens'],
-    ['openSecrets', 125, 'secrets'],
-    ['receiveSecrets', 130, 'secrets'],
+    ['createNodeKey, systemVerifier', 10, 'identity'],
+    ['openIdentity', 307, 'identity'],
+    ['openJoinTokens', 92, 'tokens'],
+    ['openSecrets', 128, 'secrets'],
+    ['receiveSecrets', 137, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {
     const stdin = { contents: `export { ${names} } from 'leastwise/${name}/node'`, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
     expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(limit * 1000)
   })
 
-  it('of a whole worker has at most 390 kB', async () => {
+  it('of a whole worker has at most 428 kB', async () => {
     const contents = `export { memoryStore, openIdentity } from 'leastwise/identity/node'
       export { receiveSecrets } from 'leastwise/secrets/node'`
     const stdin = { contents, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
-    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(390_000)
+    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(428_000)
   })
 })
 
