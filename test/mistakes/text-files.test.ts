@@ -13,7 +13,7 @@ import { mintJoinToken, parseJoinToken, parseUnlockKey, tokenRegistry, verifyTru
 import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import { openSecret } from '../../blocks/commands/src/log/log-secret.ts'
-import { fetchToken } from '../../blocks/machine/src/protocol/fetch-token.ts'
+import { fetchToken } from '../../blocks/machine/src/requesting/fetch-token.ts'
 import { readObject } from '../../blocks/trust/src/json/read-json.ts'
 import { formatReaderKey, openReaderKey } from '../../blocks/trust/src/node/sealed/reader-key.ts'
 import { UTF16_FILES } from '../support/messy-files.ts'

@@ -1,6 +1,6 @@
 // The single packages can be installed in different versions. A link of release 0.16 has no `version`.
 
-import { LIST_WATCH } from '@leastwise/server/protocol/list-watch.ts'
+import { LIST_WATCH } from '@leastwise/server/links/list-watch.ts'
 import { IDENTITY_LINK, SECRETS_LINK, TOKENS_LINK } from '@leastwise/storage/block/block-links.ts'
 import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
 import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'

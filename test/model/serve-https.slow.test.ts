@@ -15,8 +15,8 @@ import {
 import { openJoinTokens } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { type HostPair, leafIn, namesIn, renewPair, watchPairs } from '../blocks/machine/hosts/support.ts'
-import { send, watchWarnings } from '../blocks/machine/protocol/support.ts'
 import { closedAtEnd, listen, newCsr } from '../blocks/machine/support.ts'
+import { send, watchWarnings } from '../blocks/protocol/support.ts'
 import { until } from '../support/until.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)

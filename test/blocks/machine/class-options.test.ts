@@ -1,7 +1,7 @@
 // A host may give an instance of its own class as the options of `openIdentity`. Its methods are no options.
 import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
-import { openServer } from './protocol/support.ts'
+import { openServer } from '../protocol/support.ts'
 import { ask, closedAtEnd, machineOptions, memoryCa, renewingManager } from './support.ts'
 
 /** Returns options whose prototype has methods with the names of options, and the spy behind those methods. */

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers'
 import { type Ca, type JoiningIdentityOptions, openIdentity } from 'leastwise/identity/node'
 import * as undici from 'undici'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { watchWarnings } from './protocol/support.ts'
+import { watchWarnings } from '../protocol/support.ts'
 import { ask, closedAtEnd, machineOptions, memoryCa, newGrant, serve, testMachine } from './support.ts'
 
 /** A route for joins behind a platform that ends TLS. */

@@ -3,7 +3,7 @@ import { type Ca, createManualClock, memoryStore, openIdentity } from 'leastwise
 import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
 import { until } from '../../support/until.ts'
-import { openServer, watchWarnings } from './protocol/support.ts'
+import { openServer, watchWarnings } from '../protocol/support.ts'
 import { copyOf, HOUR_MS, noPeer } from './return-support.ts'
 import { ask, closedAtEnd, followUntil, memoryCa, newGrant, serve, testMachine } from './support.ts'
 import { peerWith, watchAlarms } from './theft-support.ts'

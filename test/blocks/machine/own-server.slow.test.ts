@@ -12,7 +12,7 @@ import { callWith } from '../../mistakes/support/decision.ts'
 import { callEcho, createEcho } from '../../mistakes/support/echo.ts'
 import { isAnswered } from '../../mistakes/support/grpc-calls.ts'
 import { isServed, listen, respond } from '../../mistakes/support/network.ts'
-import { openServer } from './protocol/support.ts'
+import { openServer } from '../protocol/support.ts'
 import { closedAtEnd, machineOptions, memoryCa, testMachine } from './support.ts'
 
 async function openNodes() {

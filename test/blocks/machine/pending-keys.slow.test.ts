@@ -2,7 +2,7 @@ import { createManualClock, memoryStore, openIdentity } from 'leastwise/identity
 import { parseCertificateChain, parseCsr } from 'leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { until } from '../../support/until.ts'
-import { watchWarnings } from './protocol/support.ts'
+import { watchWarnings } from '../protocol/support.ts'
 import { HOUR } from './running-clock.ts'
 import { closedAtEnd, memoryCa, newGrant } from './support.ts'
 import { peerWith, watchAlarms } from './theft-support.ts'

@@ -14,7 +14,7 @@ import {
 import { createCsr, parseCsr } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { addKeyLink } from '../../../blocks/membership/src/recovery/key-links.ts'
-import { createReturnRequest, returnClaimOf } from '../../../blocks/server/src/protocol/return-request.ts'
+import { createReturnRequest, returnClaimOf } from '../../../blocks/protocol/src/return-request.ts'
 import { askGrpc, clientOn, serveCalls } from './grpc-support.ts'
 import { post } from './host.ts'
 import { HOUR_MS, noPeer, openWorld } from './return-support.ts'

@@ -11,7 +11,7 @@ import { parseCsr } from 'leastwise/identity/parts'
 import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
-import { watchWarnings } from './protocol/support.ts'
+import { watchWarnings } from '../protocol/support.ts'
 import { HOUR_MS, noPeer } from './return-support.ts'
 import { closedAtEnd, memoryCa, newGrant } from './support.ts'
 

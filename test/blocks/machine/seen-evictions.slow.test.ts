@@ -25,7 +25,7 @@ import { recordFlushes } from '../../support/recorded-flushes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import sample from '../../vectors/identity/seen-evictions.json' with { type: 'json' }
-import { send, watchWarnings } from './protocol/support.ts'
+import { send, watchWarnings } from '../protocol/support.ts'
 import { copyOf } from './return-support.ts'
 import { closedAtEnd, listen, memoryCa, newGrant, serve, testMachine } from './support.ts'
 

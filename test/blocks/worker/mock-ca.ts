@@ -1,4 +1,4 @@
-import { LIST_WATCH, type ListWatch } from '@leastwise/server/protocol/list-watch.ts'
+import { LIST_WATCH, type ListWatch } from '@leastwise/server/links/list-watch.ts'
 import { SECRETS_LINK, type SecretsLink } from '@leastwise/storage/block/block-links.ts'
 import { type BlockEvent, memoryStore } from 'leastwise/identity/node'
 import { createManualClock } from 'leastwise/secrets/node'

@@ -1,4 +1,4 @@
-import type { ListWatch } from '@leastwise/server/protocol/list-watch.ts'
+import type { ListWatch } from '@leastwise/server/links/list-watch.ts'
 import { type IdentityLink, LINK_VERSION } from '@leastwise/storage/block/block-links.ts'
 
 /** Returns the link of an identity whose other members do nothing. */

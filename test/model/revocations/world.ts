@@ -10,8 +10,8 @@ import { type CaNode, createNodeKey, memoryStore, openCa, openIdentity, type Sto
 import { openSecrets } from 'leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
 import { exportPrivateKey } from '../../../packages/identity/src/node/signer.ts'
-import { ANONYMOUS, V1 } from '../../blocks/machine/protocol/support.ts'
 import { closedAtEnd, listen, newGrant } from '../../blocks/machine/support.ts'
+import { ANONYMOUS, V1 } from '../../blocks/protocol/support.ts'
 
 export type Wait = 'body' | 'hosts' | 'signer' | 'store'
 /** Gets what the server hands out, at the moment at which it does. */

@@ -24,8 +24,8 @@ import {
   visit,
   watchPairs,
 } from '../../blocks/machine/hosts/support.ts'
-import { DOWN, openServer } from '../../blocks/machine/protocol/support.ts'
 import { newCsr } from '../../blocks/machine/support.ts'
+import { DOWN, openServer } from '../../blocks/protocol/support.ts'
 import { BINDS_NAMES, forgedCa } from '../../packages/identity/support/forged-ca.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { formerRelease, lacksFormerRelease } from '../support/former-release.ts'

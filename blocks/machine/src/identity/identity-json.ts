@@ -3,7 +3,7 @@
 import { parseCsr } from '@leastwise/identity/request/csr.ts'
 import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
-import { type Credentials, credentialsOf } from '@leastwise/server/protocol/credentials.ts'
+import { type Credentials, credentialsOf } from '@leastwise/protocol/credentials.ts'
 import type { IdentityRecord } from './identity-record.ts'
 
 type CredentialsJson = Record<keyof TlsIdentity, string>

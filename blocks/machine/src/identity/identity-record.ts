@@ -4,7 +4,7 @@ import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts
 import type { KeyWrapper } from '@leastwise/identity/ports.ts'
 import type { EvictionFile } from '@leastwise/mtls/key-file/eviction-file.ts'
 import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
-import type { Credentials } from '@leastwise/server/protocol/credentials.ts'
+import type { Credentials } from '@leastwise/protocol/credentials.ts'
 
 /** The chain of a host certificate and its key, in PEM. */
 export interface HostPair {

@@ -10,7 +10,7 @@
 
 import { createSerialQueue } from '@leastwise/base'
 import { createTrigger, type Trigger } from '@leastwise/membership/renewal/trigger.ts'
-import type { Credentials } from '@leastwise/server/protocol/credentials.ts'
+import type { Credentials } from '@leastwise/protocol/credentials.ts'
 import type { IdentityEvictions } from './identity-evictions.ts'
 import type { IdentityFile } from './identity-file.ts'
 import { leadsTo, replacedRoots } from './identity-roots.ts'

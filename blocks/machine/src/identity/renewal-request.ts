@@ -13,8 +13,8 @@ import {
   type Credentials,
   createRequestDeadline,
   requestCredentials,
-} from '@leastwise/server/protocol/credentials.ts'
-import type { ReturnClaim } from '@leastwise/server/protocol/return-request.ts'
+} from '@leastwise/protocol/credentials.ts'
+import type { ReturnClaim } from '@leastwise/protocol/return-request.ts'
 import type { Block } from '@leastwise/storage/block/open-block.ts'
 import type { IdentityEvictions } from './identity-evictions.ts'
 import type { IdentityTls } from './identity-tls.ts'

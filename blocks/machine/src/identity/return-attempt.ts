@@ -11,12 +11,8 @@ import { openSigner } from '@leastwise/identity/node/signer.ts'
 import { parseCsr } from '@leastwise/identity/request/csr.ts'
 import { lastKeyLinkOf } from '@leastwise/membership/recovery/key-links.ts'
 import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
-import {
-  type CertificateRequest,
-  type Credentials,
-  requestCredentials,
-} from '@leastwise/server/protocol/credentials.ts'
-import { createReturnRequest, type ReturnClaim, returnClaimOf } from '@leastwise/server/protocol/return-request.ts'
+import { type CertificateRequest, type Credentials, requestCredentials } from '@leastwise/protocol/credentials.ts'
+import { createReturnRequest, type ReturnClaim, returnClaimOf } from '@leastwise/protocol/return-request.ts'
 import type { IdentityFile } from './identity-file.ts'
 
 /** A stored request is repeated for 50 minutes. The CA accepts it for an hour, and its clock may differ. */

@@ -16,7 +16,7 @@ import { IdentityError } from '@leastwise/identity/errors.ts'
 import { MAX_TRUST_BUNDLE_BYTES } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
 import { patientConnect } from '@leastwise/mtls/tls/tls-options.ts'
-import { readPem } from '@leastwise/server/protocol/given-files.ts'
+import { readPem } from '@leastwise/protocol/given-files.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
 
 type Source = NonNullable<JoiningIdentityOptions['trustBundle']>

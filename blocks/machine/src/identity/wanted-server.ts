@@ -8,7 +8,7 @@ import { roleName } from '@leastwise/identity/certificate/node-identity.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { hasPeerLimits, PEER_LIMIT_RULES, type PeerLimits } from '@leastwise/identity/verifying/peer-limits.ts'
 import type { ManagerServerName } from '@leastwise/mtls/tls/tls-options.ts'
-import { certifiedZone } from '@leastwise/server/protocol/certified-zone.ts'
+import { certifiedZone } from '@leastwise/protocol/certified-zone.ts'
 
 /** Checks the argument that names a server. The default is any manager. */
 export function readWantedServer(call: string, server: PeerLimits = { role: 'manager' }): PeerLimits {

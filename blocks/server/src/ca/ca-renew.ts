@@ -17,8 +17,8 @@ import {
   superseded,
   withinGrace,
 } from '@leastwise/membership/recovery/returning-node.ts'
-import { certifiedZone } from '../protocol/certified-zone.ts'
-import { type ReturnClaim, returnClaimOf } from '../protocol/return-request.ts'
+import { certifiedZone } from '@leastwise/protocol/certified-zone.ts'
+import { type ReturnClaim, returnClaimOf } from '@leastwise/protocol/return-request.ts'
 import { authorityOf, type CaState, type CaTimes } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import type { RestoreWarning } from './ca-restore-warning.ts'

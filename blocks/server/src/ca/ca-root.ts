@@ -18,8 +18,8 @@ import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '@leastwise/identi
 import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { importAuthority } from '@leastwise/membership/rotation/import-authority.ts'
 import { followRenewals } from '@leastwise/mtls/follow-renewals.ts'
+import { readPem, type X509Input } from '@leastwise/protocol/given-files.ts'
 import type { Block } from '@leastwise/storage/block/open-block.ts'
-import { readPem, type X509Input } from '../protocol/given-files.ts'
 import type { StoredRoot } from './ca-events.ts'
 
 /** A `CryptoKey` of any Web Crypto provider. */

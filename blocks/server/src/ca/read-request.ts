@@ -13,7 +13,7 @@ import { IdentityError } from '@leastwise/identity/errors.ts'
 import { X509_INPUT } from '@leastwise/identity/helpers/rules.ts'
 import { isX509Input } from '@leastwise/identity/pem/pem-file.ts'
 import { agreeingCsr, CSR_DOCUMENT, type Csr, parseCsr } from '@leastwise/identity/request/csr.ts'
-import { readPem, type X509Input } from '../protocol/given-files.ts'
+import { readPem, type X509Input } from '@leastwise/protocol/given-files.ts'
 
 /** The bytes with which the identifier of each RSA key and RSA signature begins (RFC 8017 appendix C). */
 const PKCS1 = Buffer.from(encodeOid('1.2.840.113549.1.1').subarray(2))

@@ -5,7 +5,7 @@
 
 import { equalBytes, errorCodeOf } from '@leastwise/base'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { findOpenTokens, type OpenTokens } from '../protocol/open-tokens.ts'
+import { findOpenTokens, type OpenTokens } from '../links/open-tokens.ts'
 import type { CaLog } from './ca-log.ts'
 import type { StoredCertificate } from './store-certificate.ts'
 import { decideWithdrawal } from './withdrawn-certificates.ts'

@@ -4,7 +4,7 @@
 import type { Zone } from '@leastwise/identity/certificate/zone.ts'
 import type { Csr } from '@leastwise/identity/request/csr.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
-import { confirmsRoot } from '../protocol/root-confirmation.ts'
+import { confirmsRoot } from '@leastwise/protocol/root-confirmation.ts'
 import type { CaEvent, CaState, CaTimes, CertificateIssued } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import { planCertificate, type WantedCertificate } from './ca-nodes.ts'

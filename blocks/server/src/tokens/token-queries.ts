@@ -3,7 +3,7 @@
 import { get } from '@leastwise/tokens/persistent-map.ts'
 import { recall } from '@leastwise/tokens/registry/redemptions.ts'
 import type { TokenRegistry } from '@leastwise/tokens/registry/state.ts'
-import type { OpenTokens } from '../protocol/open-tokens.ts'
+import type { OpenTokens } from '../links/open-tokens.ts'
 import { identifyRequest } from './identify-request.ts'
 
 /**

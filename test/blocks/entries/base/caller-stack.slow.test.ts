@@ -5,7 +5,7 @@ import { SecretsError } from 'leastwise/secrets'
 import { generateUnlockKey, memoryStore } from 'leastwise/tokens/node'
 import { beforeEach, expect, it, vi } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { openServer } from '../../machine/protocol/support.ts'
+import { openServer } from '../../protocol/support.ts'
 
 // Vitest keeps more frames than Node does.
 beforeEach(() => {

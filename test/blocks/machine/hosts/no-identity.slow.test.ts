@@ -1,6 +1,6 @@
 // The key of a web server has leaked. Its certificate is from the cluster's own root.
 import { describe, expect, it } from 'vitest'
-import { ANONYMOUS, openServer, send, V1 } from '../protocol/support.ts'
+import { ANONYMOUS, openServer, send, V1 } from '../../protocol/support.ts'
 import { ask, newCsr } from '../support.ts'
 import { hosts, servePair, visit, watchPairs } from './support.ts'
 

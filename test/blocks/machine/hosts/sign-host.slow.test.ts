@@ -15,7 +15,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 import rsaRequests from '../../../vectors/identity/rsa-requests.json' with { type: 'json' }
-import { ANONYMOUS, call, openServer, send, V1, watchWarnings } from '../protocol/support.ts'
+import { ANONYMOUS, call, openServer, send, V1, watchWarnings } from '../../protocol/support.ts'
 import { copyOf } from '../return-support.ts'
 import { DAY, HOUR } from '../running-clock.ts'
 import { closedAtEnd, newCsr, newGrant, wrong } from '../support.ts'

@@ -12,7 +12,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 import sample from '../../../vectors/identity/host-certificate.json' with { type: 'json' }
-import { DOWN, type MachineOptions, openServer, watchWarnings } from '../protocol/support.ts'
+import { DOWN, type MachineOptions, openServer, watchWarnings } from '../../protocol/support.ts'
 import { DAY, HOUR, MINUTE } from '../running-clock.ts'
 import { closedAtEnd, machineOptions, memoryCa, serve, wrong } from '../support.ts'
 import { HOST, type HostPair, hosts, leafIn, namesIn, renewPair, signPair, watchPairs } from './support.ts'

@@ -10,8 +10,8 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-options.ts'
 import { listenForTest } from '../../../support/forward-proxy.ts'
 import { testCluster } from '../../../support/test-authority.ts'
-import { openServer } from '../../machine/protocol/support.ts'
 import { ask } from '../../machine/support.ts'
+import { openServer } from '../../protocol/support.ts'
 
 const node = await (await testCluster()).issue({ role: 'manager' })
 

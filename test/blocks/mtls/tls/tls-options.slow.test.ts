@@ -19,8 +19,8 @@ import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-option
 import { listenForTest, setProxyVariables } from '../../../support/forward-proxy.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 import { codeOf } from '../../machine/grpc-support.ts'
-import { openServer } from '../../machine/protocol/support.ts'
 import { ask } from '../../machine/support.ts'
+import { openServer } from '../../protocol/support.ts'
 
 const cluster = await testCluster()
 const [manager, worker] = [await cluster.issue({ role: 'manager' }), await cluster.issue()]

@@ -4,10 +4,10 @@ import { createManualClock } from 'leastwise/identity/node'
 import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { watchWarnings } from '../../machine/protocol/support.ts'
 import { HOUR, runningClock } from '../../machine/running-clock.ts'
 import { memoryCa, newCsr, newGrant, testCa, wrong } from '../../machine/support.ts'
 import { certify, confirm, type Holder, openLeakedCa, renew } from '../../machine/theft-support.ts'
+import { watchWarnings } from '../../protocol/support.ts'
 
 const exposed = true
 const newKey = (): string =>

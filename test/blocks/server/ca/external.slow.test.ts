@@ -11,7 +11,7 @@ import {
 import { parseZone, type SigningAuthority, selfSignedRoot } from 'leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
-import { listSignerId } from '../../../../blocks/server/src/protocol/list-roots.ts'
+import { listSignerId } from '../../../../blocks/protocol/src/list-roots.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 import { ask, followUntil, memoryCa, newCsr, newGrant, renewingManager, serve, wrong } from '../../machine/support.ts'
 

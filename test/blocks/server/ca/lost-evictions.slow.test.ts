@@ -2,9 +2,9 @@ import { createManualClock, memoryStore, openCa } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { createLostReports, watchLostEvictions } from '../../../../blocks/machine/src/identity/lost-evictions.ts'
 import { until } from '../../../support/until.ts'
-import { call, openServer } from '../../machine/protocol/support.ts'
 import { copyOf, restoreWarnings } from '../../machine/return-support.ts'
 import { closedAtEnd, newCsr, newGrant, testMachine, wrong } from '../../machine/support.ts'
+import { call, openServer } from '../../protocol/support.ts'
 
 const idOf = (number: number): string => String(number).padStart(25, '0')
 const evicted = (number: number, until = 1000): never =>

@@ -1,6 +1,6 @@
 import { createNodeKey } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { encodeCommonName } from '../../../../blocks/server/src/protocol/request-subject.ts'
+import { encodeCommonName } from '../../../../blocks/protocol/src/request-subject.ts'
 import { encodeSignatureAlgorithm } from '../../../../packages/identity/src/certificate/algorithms.ts'
 import {
   BOOLEAN,

@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import { get } from 'node:https'
 import { expect, it } from 'vitest'
 import { until } from '../../../support/until.ts'
-import { openServer } from '../../machine/protocol/support.ts'
 import { listen } from '../../machine/support.ts'
+import { openServer } from '../../protocol/support.ts'
 
 it('peerOf names the caller in a listener of close, also after a root rotation has begun', async () => {
   const { ca, me, join } = await openServer()

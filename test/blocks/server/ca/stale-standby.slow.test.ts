@@ -5,8 +5,8 @@ import { text } from 'node:stream/consumers'
 import { createManualClock, memoryStore, openIdentity, type Store } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
 import { until } from '../../../support/until.ts'
-import { send, watchWarnings } from '../../machine/protocol/support.ts'
 import { closedAtEnd, listen, memoryCa, testMachine } from '../../machine/support.ts'
+import { send, watchWarnings } from '../../protocol/support.ts'
 
 it('a store that refuses writes for a day ends open streams, and the server recovers without a call', async () => {
   watchWarnings()

@@ -7,8 +7,8 @@ import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
-import { call, watchWarnings } from '../../machine/protocol/support.ts'
 import { closedAtEnd, listen, newGrant, testCa } from '../../machine/support.ts'
+import { call, watchWarnings } from '../../protocol/support.ts'
 
 const HOUR_MS = 3_600_000
 const SETTINGS = { lifetimeMs: HOUR_MS, temporary: { zones: ['ci'] } }
