@@ -41,7 +41,7 @@ const pageOf = (specifier: string): string =>
 /** The tarball of a small package has only its own pages and the shared page. */
 function textFor(name: string): string {
   const pattern = ['stores', 'trust', 'cluster'].includes(name)
-    ? /^docs\/(manager\/)?api\//
+    ? /^(manager\/)?docs\/api\//
     : `^docs/api/(${name}|shared)`
   return [...pages].flatMap(([page, text]) => (new RegExp(pattern).test(page) ? text : [])).join('\n')
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { pages } from './manual-pages.ts'
 
-const apiPages = [...pages].filter(([page]) => /^docs\/(manager\/)?api\//.test(page))
+const apiPages = [...pages].filter(([page]) => /^(manager\/)?docs\/api\//.test(page))
 const pagesWith = (pattern: RegExp): readonly string[] =>
   apiPages.filter(([, text]) => pattern.test(text)).map(([page]) => page)
 
@@ -21,7 +21,7 @@ it('the API of the SDK has one section for each call and type', () => {
 })
 
 it("no page of an entry point of the SDK links to the manager's API", () => {
-  expect(pagesWith(/\]\(\.\.\/manager\//)).toEqual(['docs/api/README.md'])
+  expect(pagesWith(/\]\(\.\.\/\.\.\/manager\/docs\//)).toEqual(['docs/api/README.md'])
 })
 
 it('no page has two calls or two types with the same anchor', () => {
@@ -39,8 +39,8 @@ it('each call in the main entry points of the four packages has an example', () 
   expect(calls.filter((call) => !call.includes('```ts')).flatMap(headingsOf)).toEqual([])
 })
 
-it.runIf(pages.has('docs/manager/api/README.md'))('each main call of the manager has an example', () => {
-  const [index = ''] = /^## Main calls\n.+?(?=^## )/ms.exec(pages.get('docs/manager/api/README.md')!) ?? []
+it.runIf(pages.has('manager/docs/api/README.md'))('each main call of the manager has an example', () => {
+  const [index = ''] = /^## Main calls\n.+?(?=^## )/ms.exec(pages.get('manager/docs/api/README.md')!) ?? []
   const calls = index.match(/(?<=\[)`[\w.]+`(?=\])/g) ?? []
   const examples = apiPages.flatMap(([, text]) => sectionsOf(text)).filter((section) => /```[jt]s/.test(section))
   expect(calls.length).toBeGreaterThan(30)

@@ -53,7 +53,7 @@ start_worker() {
   NODE=$(sed -n 's/.*"event":"joined".*"nodeId":"\([0-9a-z]*\)".*/\1/p' "$log")
 }
 
-# run_example PAGE#ANCHOR: runs the example of a section in docs/manager/api. The example must be valid JavaScript.
+# run_example PAGE#ANCHOR: runs the example of a section in manager/docs/api. The example must be valid JavaScript.
 run_example() {
   awk -v anchor="${1#*#}" '
     /^```/ && inside { exit }

@@ -1,4 +1,4 @@
-// Writes one page for each entry point into docs/api and docs/manager/api, with TypeDoc and its Markdown plugin.
+// Writes one page for each entry point into docs/api and manager/docs/api, with TypeDoc and its Markdown plugin.
 //
 //   node tools/generate/generate-api.mjs          write them
 //   node tools/generate/generate-api.mjs --check  fail if they are not what would be written

@@ -1,4 +1,4 @@
-// Writes docs/manager/reference/command-line.md from what the built command says of itself. With --check it writes nothing and fails when the page is not current.
+// Writes manager/docs/reference/command-line.md from what the built command says of itself. With --check it writes nothing and fails when the page is not current.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { root, table, writePage } from './page.mjs'
@@ -101,4 +101,4 @@ const others = ['blocks/commands/bin/log.js', 'blocks/commands/bin/scan-leaks.js
   const help = spawnSync(process.execPath, [join(root, path), '--help'], { encoding: 'utf8' }).stdout
   return `## ${/^usage: (\S+)/.exec(help)[1]}\n\n\`\`\`\n${help}\`\`\``
 })
-writePage('docs/manager/reference/command-line.md', `${[INTRO, ...sections, ...others].join('\n\n')}\n`)
+writePage('manager/docs/reference/command-line.md', `${[INTRO, ...sections, ...others].join('\n\n')}\n`)

@@ -1,4 +1,4 @@
-// Writes docs/manager/reference/events.md from the types of the events and of the background jobs. With --check it writes nothing and fails when the page is not current.
+// Writes manager/docs/reference/events.md from the types of the events and of the background jobs. With --check it writes nothing and fails when the page is not current.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
@@ -98,4 +98,4 @@ const sections = Object.entries(SECTIONS).map(
   ([name, heading]) =>
     `## ${heading}\n\n${table(['event', 'what has happened', 'facts'], rowsOf(unionIn(SOURCE, name)))}\n`,
 )
-writePage('docs/manager/reference/events.md', [INTRO, ...sections, jobsSection(), METRICS].join('\n'))
+writePage('manager/docs/reference/events.md', [INTRO, ...sections, jobsSection(), METRICS].join('\n'))

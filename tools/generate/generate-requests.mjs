@@ -89,4 +89,4 @@ function describeOperation({ path, form, method, needs, fields, filters, inQuery
   return paragraphs.filter(Boolean).join('\n\n')
 }
 
-writePage('docs/manager/api/requests.md', `${[INTRO, ...operations.map(describeOperation)].join('\n\n')}\n`)
+writePage('manager/docs/api/requests.md', `${[INTRO, ...operations.map(describeOperation)].join('\n\n')}\n`)

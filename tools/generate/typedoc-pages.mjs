@@ -28,7 +28,7 @@ function createPage(project, { specifier, isOfSdk, isParts, names }) {
     module,
     isOfSdk,
     isParts,
-    path: `${isOfSdk ? 'docs/api' : 'docs/manager/api'}/${fileName}.md`,
+    path: `${isOfSdk ? 'docs/api' : 'manager/docs/api'}/${fileName}.md`,
     exports: new Map(children.map((child) => [child.name, targetOf(child)])),
     sections: [],
   }

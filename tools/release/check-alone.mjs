@@ -121,7 +121,7 @@ function checkLinks(home) {
 
 function checkFirstProgram(name, project) {
   for (const other of SINGLE_PACKAGES) if (other !== name) install(other, project)
-  const [, program] = /^```js hello\.mjs\n([\s\S]+?)^```/m.exec(read(root, 'docs/manager/tutorial.md'))
+  const [, program] = /^```js hello\.mjs\n([\s\S]+?)^```/m.exec(read(root, 'manager/docs/tutorial.md'))
   const cwd = mkdtempSync(join(project, 'hello-'))
   writeFileSync(
     join(cwd, 'hello.mjs'),

@@ -14,7 +14,7 @@ import { createTestbed } from 'leastwise/testing'
 import { chromium } from 'playwright-core'
 
 const identities = mkdtempSync(join(tmpdir(), 'leastwise-'))
-const MANUAL_PICTURE = resolve(import.meta.dirname, '../../docs/manager/operations/console.webp')
+const MANUAL_PICTURE = resolve(import.meta.dirname, '../../manager/docs/operations/console.webp')
 const DAY_MS = 86_400_000
 const ZONES = [
   { zone: 'web', count: 12, labels: { region: 'eu-west' }, ageInDays: 14 },

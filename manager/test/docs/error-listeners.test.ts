@@ -42,7 +42,7 @@ function codeOf(file: string): readonly string[] {
 }
 
 it('each pool and client in a page or an example has a listener for error', () => {
-  const files = ['README.md', ...['docs', 'examples', 'manager/examples'].flatMap(filesIn)]
+  const files = ['README.md', ...['docs', 'examples', 'manager/docs', 'manager/examples'].flatMap(filesIn)]
   const clients = files
     .filter((file) => /\.(md|mjs|js|ts)$/.test(file))
     .flatMap((file) => codeOf(file).map((code) => ({ file, code })))

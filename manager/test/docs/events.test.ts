@@ -6,7 +6,7 @@ const read = (path: string): string => readFileSync(new URL(`../../../${path}`, 
 const kindsIn = (source: string, tag: string): readonly string[] =>
   [...source.matchAll(new RegExp(`^ +(?:\\| \\{ )?readonly ${tag}: '([a-z-]+)'`, 'gm'))].map(([, kind]) => kind!)
 
-const sections = read('docs/manager/reference/events.md').split(/^## /m)
+const sections = read('manager/docs/reference/events.md').split(/^## /m)
 const [shared = '', ofManagers = '', ofNodes = ''] = read('manager/packages/contract/src/events/events.ts').split(
   /^export type (?:Manager|Node)Announcement/m,
 )

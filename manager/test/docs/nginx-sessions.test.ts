@@ -5,13 +5,13 @@ import { expect, it } from 'vitest'
 import { blocks } from '../../../test/docs/blocks.ts'
 
 function linesAboutSessions(page: string): readonly string[] {
-  const text = readFileSync(join(import.meta.dirname, '../../../docs', page), 'utf8')
+  const text = readFileSync(join(import.meta.dirname, '../../..', page), 'utf8')
   const lines = blocks(text).flatMap((block) => (block.language === 'nginx' ? block.text.split('\n') : []))
   return lines.filter((line) => line.includes('ssl_session')).map((line) => line.trim())
 }
 
 it("the recipe for tasks resumes no TLS session, as the SDK's recipe for a CRL", () => {
-  const ofSdk = linesAboutSessions('guides/other-software.md')
+  const ofSdk = linesAboutSessions('docs/guides/other-software.md')
   expect(ofSdk).not.toEqual([])
-  expect(linesAboutSessions('manager/guides/workload-identity.md')).toEqual(ofSdk)
+  expect(linesAboutSessions('manager/docs/guides/workload-identity.md')).toEqual(ofSdk)
 })

@@ -20,7 +20,7 @@ import { tempDir } from '../../../test/support/temp-dir.ts'
 import { operate } from '../cluster/support/operator-command.ts'
 
 const ROOT = resolve(import.meta.dirname, '../../..')
-const readPage = (page: string): string => readFileSync(join(ROOT, 'docs', page), 'utf8')
+const readPage = (page: string): string => readFileSync(join(ROOT, page), 'utf8')
 const printedIn = (page: string, start: string): string => new RegExp(`(?<=\`)${start}[^\`]*`).exec(readPage(page))![0]
 
 async function remedyOf(work: () => unknown, command: RegExp): Promise<string> {
@@ -119,7 +119,9 @@ it("chown and chmod make a key file's directory usable, and keep its other files
 })
 
 it('the variables for a forward proxy name it, its login and its exceptions', async () => {
-  const { text } = blocks(readPage('manager/operations/deploy.md')).find((block) => block.text.includes('HTTPS_PROXY'))!
+  const { text } = blocks(readPage('manager/docs/operations/deploy.md')).find((block) =>
+    block.text.includes('HTTPS_PROXY'),
+  )!
   const variables = (await openShell().sh(`${text}\nenv`)).matchAll(/^(\w+_PROXY)=(.*)/gm)
   setProxyVariables(Object.fromEntries([...variables].map(([, name, value]) => [name!, value!])))
   const proxyOf = (host: string) => findProxy(new URL(`https://${host}`))
@@ -137,11 +139,11 @@ it('the copy of a journal has its events, also after the repair of lost modes', 
     return journal.state
   }
   await addOne('journal')
-  await sh(`${printedIn('guides/journals.md', 'cp ')} journal DIRECTORY`)
+  await sh(`${printedIn('docs/guides/journals.md', 'cp ')} journal DIRECTORY`)
   expect(await addOne('DIRECTORY')).toBe(2)
   await sh('chmod -R a+rwX DIRECTORY')
   await expect(addOne('DIRECTORY')).rejects.toThrow()
-  await sh(printedIn('reference/errors.md', 'chmod -R '))
+  await sh(printedIn('docs/reference/errors.md', 'chmod -R '))
   expect(await addOne('DIRECTORY')).toBe(3)
 })
 
@@ -149,7 +151,7 @@ describe("the operators' directory trust", requires('GNU tar', 'git'), () => {
   it('gives an archive with the signatures, and without a key', async () => {
     const { sh, at } = openShell()
     await operate(['trust', 'init', at('trust')])
-    await sh(printedIn('manager/guides/signed-work.md', 'tar '))
+    await sh(printedIn('manager/docs/guides/signed-work.md', 'tar '))
     const root = await directorySource(at('trust.tar')).fetch('root.json', 100_000)
     expect(Buffer.from(root!)).toEqual(readFileSync(at('trust/public/root.json')))
     expect(await sh('tar -tf trust.tar')).not.toContain('.key')
@@ -164,7 +166,7 @@ describe("the operators' directory trust", requires('GNU tar', 'git'), () => {
     const { signed } = JSON.parse(readFileSync(at('trust/public/root.json'), 'utf8')) as {
       signed: { roles: { timestamp: { keyids: [string] } } }
     }
-    const commands = blocks(readPage('manager/guides/signed-work.md'))
+    const commands = blocks(readPage('manager/docs/guides/signed-work.md'))
       .find(({ text }) => text.includes('git clone'))!
       .text.replace(/--manager .*\.pem/, '--data manager')
       .replace('/etc/leastwise', 'trust/keys')

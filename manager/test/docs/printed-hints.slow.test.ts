@@ -11,7 +11,7 @@ import { operate } from '../cluster/support/operator-command.ts'
 
 const warning = (kind: Parameters<typeof formatWarning>[0]['kind']): string =>
   formatWarning({ kind, count: 1, some: [] }, 0)
-const page = (path: string): string => readFileSync(join(import.meta.dirname, '../../../docs/manager', path), 'utf8')
+const page = (path: string): string => readFileSync(join(import.meta.dirname, '../../docs', path), 'utf8')
 
 async function openCluster() {
   const directory = tempDir()

@@ -18,8 +18,8 @@ async function runHere(page: string): Promise<string> {
 }
 
 const TOURS = [
-  { page: 'docs/manager/tutorial.md', shown: ['ready', '\n13\n', 'locked', 'db-password', 'NODE_EVICTED'] },
-  { page: 'docs/manager/operations/recovery.md', shown: ['locked', 'unlocked', '  db-password  13 '] },
+  { page: 'manager/docs/tutorial.md', shown: ['ready', '\n13\n', 'locked', 'db-password', 'NODE_EVICTED'] },
+  { page: 'manager/docs/operations/recovery.md', shown: ['locked', 'unlocked', '  db-password  13 '] },
 ] as const
 
 describe('the commands of', () => {

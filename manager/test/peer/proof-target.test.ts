@@ -120,10 +120,7 @@ describe('the URL of a proof', () => {
   })
 
   it('has the forms that the examples of the specification show', () => {
-    const page = readFileSync(
-      join(import.meta.dirname, '../../../docs/manager/contributing/formats/request-proof.md'),
-      'utf8',
-    )
+    const page = readFileSync(join(import.meta.dirname, '../../docs/contributing/formats/request-proof.md'), 'utf8')
     const rows = [...page.matchAll(/^\| (path|query) \| `(.+)` \| `(.+)` \| `(.+)` \|$/gm)]
     expect(rows).toHaveLength(4)
     for (const [, part, sent = '', ...forms] of rows)

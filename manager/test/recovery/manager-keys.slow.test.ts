@@ -1,4 +1,4 @@
-// Each test steals a key, derives more from it, follows docs/manager/operations/keys.md,
+// Each test steals a key, derives more from it, follows manager/docs/operations/keys.md,
 // and tries all again.
 import { createServer } from 'node:https'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// Each test steals a credential, derives more from it, follows docs/manager/operations/keys.md,
+// Each test steals a credential, derives more from it, follows manager/docs/operations/keys.md,
 // and tries all again.
 import { connectManager } from 'leastwise/operator'
 import { describe, expect, it } from 'vitest'

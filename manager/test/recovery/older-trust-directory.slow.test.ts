@@ -1,4 +1,4 @@
-// Follows "Restore an older trust directory" of docs/manager/operations/recovery.md.
+// Follows "Restore an older trust directory" of manager/docs/operations/recovery.md.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -46,7 +46,7 @@ it('an older backup replaces the publication, and a running worker gets no revok
 
   const { stderr } = await operate(['trust', 'renew', DIR, '--replace', ...atManager])
   expect(stderr).toContain('PUBLICATION_BEHIND')
-  expect(stderr).toContain(`docs/manager/operations/${PAGE}#${HEADING.toLowerCase().replaceAll(' ', '-')}`)
+  expect(stderr).toContain(`manager/docs/operations/${PAGE}#${HEADING.toLowerCase().replaceAll(' ', '-')}`)
 
   const [alone, withManager] = [openRunbook(HEADING, [], PAGE), openRunbook(HEADING, atManager, PAGE)]
   await alone('trust revoke DIR NAME', { DIR, NAME: 'refund' })

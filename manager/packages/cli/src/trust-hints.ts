@@ -26,7 +26,7 @@ const PHRASES = [
   ['an older root or reader key', 'an older --trust-root or reader key'],
   [
     'examples/signed-jobs/runbooks.md#restore-an-older-trust',
-    'docs/manager/operations/recovery.md#restore-an-older-trust-directory',
+    'manager/docs/operations/recovery.md#restore-an-older-trust-directory',
   ],
   ['give that digest in hex', 'give what node pin prints'],
 ] as const

@@ -1,6 +1,6 @@
 import { asError, errorCodeOf, isError, recognizeCopiesOf } from '@leastwise/base'
 
-/** All error codes of this package. `docs/manager/reference/errors.md` explains each one. */
+/** All error codes of this package. `manager/docs/reference/errors.md` explains each one. */
 export const CLUSTER_ERROR_CODES = [
   // Another program listens on this port. Remedy: Stop the other program, or choose another port.
   'ADDRESS_IN_USE',
@@ -16,7 +16,7 @@ export const CLUSTER_ERROR_CODES = [
   // Autolock is on already. Remedy: `autolock rotate` makes a new unlock key.
   'ALREADY_LOCKED',
   // A manager or worker runs with this data directory already. Remedy: Stop the other one, use another directory, or
-  // [wait for it or share the node](../manager/operations/storage.md#one-process-at-a-time).
+  // [wait for it or share the node](../../manager/docs/operations/storage.md#one-process-at-a-time).
   'ALREADY_RUNNING',
   // The command may have taken effect, but its answer was lost. Cause: The manager ended, or standard output cannot be
   // written. Or the manager has reached its limit of open files: each local call and each local wait uses one. Remedy:
@@ -263,7 +263,7 @@ export const CLUSTER_ERROR_CODES = [
   // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The task is
   // not signed, the task differs from the signed definition, or the metadata has expired. Or it is signed for another
   // zone, or with `--secret` in place of `--sealed`. Remedy: Check and run the command line in the message, or run
-  // `leastwise trust renew`. See [content trust](../manager/guides/signed-work.md).
+  // `leastwise trust renew`. See [content trust](../../manager/docs/guides/signed-work.md).
   'TASK_UNTRUSTED',
   // The managers do not accept the identity of this node, and the node could not join anew. Cause: The node's disk or
   // the cluster was restored from an older copy, or a copy of the node has renewed the certificate. Remedy: Approve the

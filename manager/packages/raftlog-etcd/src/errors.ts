@@ -2,7 +2,7 @@ import { recognizeCopiesOf } from '@leastwise/base'
 
 // Note: These codes belong to a log that several managers share, in etcd, PostgreSQL or your own `store`. "The store"
 // is the one that you use. Some codes begin with `ETCD_` because etcd was the first store, and codes are never renamed.
-/** All error codes of this package. `docs/manager/reference/errors.md` explains each code. */
+/** All error codes of this package. `manager/docs/reference/errors.md` explains each code. */
 export const ETCD_LOG_ERROR_CODES = [
   // The store did not answer. Nothing was changed. Cause: The store or the network is down, or etcd has no majority.
   // Remedy: **etcd:** check that most members run. **PostgreSQL:** check the address, and that the primary and its

@@ -1,6 +1,6 @@
 import { recognizeCopiesOf } from '@leastwise/base'
 
-/** All error codes of this package. `docs/manager/reference/errors.md` explains each one. */
+/** All error codes of this package. `manager/docs/reference/errors.md` explains each one. */
 export const SWARM_ERROR_CODES = [
   // The text is not the address of a manager. Cause: The port is missing, or a URL has a user or a query. Remedy: Write `HOST:PORT` or `https://HOST/PATH`.
   'ADDRESS_MALFORMED',
@@ -36,7 +36,7 @@ export const SWARM_ERROR_CODES = [
   'MANAGER_UNREACHABLE',
   // The operators have not signed for this manager. Cause: It is new or has another key, the metadata has expired, or
   // an attacker has the key of the CA. Remedy: See `leastwise trust managers` and [content
-  // trust](../manager/guides/signed-work.md#the-list-of-managers).
+  // trust](../../manager/docs/guides/signed-work.md#the-list-of-managers).
   'MANAGER_UNSIGNED',
   // The server at this address does not prove to be a manager of the cluster. Cause: The address is wrong, the node was
   // off for a year while the root was rotated, or another server answers in the manager's place. Remedy: Check the
@@ -84,7 +84,7 @@ export const SWARM_ERROR_CODES = [
   'TRUST_BUNDLE_UNRELATED',
   // The cluster does not keep the unlock key. Remedy: Ask the operator.
   'UNLOCK_KEY_NOT_KEPT',
-  // The request reached the manager's URL without its `Upgrade` header. Cause: A proxy does not pass WebSockets on. Remedy: Configure the proxy as in [one port](../manager/guides/connections.md#your-proxy).
+  // The request reached the manager's URL without its `Upgrade` header. Cause: A proxy does not pass WebSockets on. Remedy: Configure the proxy as in [one port](../../manager/docs/guides/connections.md#your-proxy).
   'UPGRADE_MISSING',
   // No WebSocket to the manager's URL was opened. The message names the cause. Cause: A proxy answered with an error
   // page, a login or a redirect, the path is wrong, or the HTTPS certificate is not trusted. Remedy: Do what the

@@ -7,10 +7,10 @@ import { expect } from 'vitest'
 export type Values = Readonly<Record<string, string | readonly string[]>>
 
 export const page = (path: string): string =>
-  readFileSync(join(import.meta.dirname, '../../../../docs/manager', path), 'utf8').replaceAll(/ \\\n +/g, ' ')
+  readFileSync(join(import.meta.dirname, '../../../docs', path), 'utf8').replaceAll(/ \\\n +/g, ' ')
 
 /** Returns the text of a page in `manager/examples/recipes`. */
-export const recipe = (name: string): string => page(`../../manager/examples/recipes/${name}`)
+export const recipe = (name: string): string => page(`../examples/recipes/${name}`)
 
 /** Returns the part of a page from a heading on. */
 export const pageFrom = (path: string, heading: string): string => page(path).split(`# ${heading}\n`)[1]!

@@ -81,7 +81,7 @@ describe('with containers', requires('tmpfs'), () => {
 
 it('the page on a shared token replaces one machine', async () => {
   const { data, start, isEvicted, expectKept } = await openCluster()
-  const text = page('../../manager/examples/shared-token/README.md')
+  const text = page('../examples/shared-token/README.md')
   const [token = ''] = (await follow(text, 'token create worker --zone agents --label', { manager: data })).split('\n')
   const { id } = await start('node', { token })
   expect(await follow(text, 'node ls', { manager: data })).toMatch(new RegExp(`${id}.*agents.*machine=s44`))

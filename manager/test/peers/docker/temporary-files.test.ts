@@ -8,7 +8,7 @@ import { describePeer, needs, program } from '../../../../test/peers/support/nee
 import { openPageMachine } from '../../../../test/peers/support/page-machine.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 500 }
-const PAGE = readFileSync(join(import.meta.dirname, '../../../../docs/manager/operations/deploy.md'), 'utf8')
+const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/operations/deploy.md'), 'utf8')
 const FLAGS_OF_PAGE = /`(--memory \S+ --tmpfs \S+)`/.exec(PAGE)![1]!
 const WORK = {
   bill: `--sealed db -- /bin/sh -c 'cat "$LEASTWISE_SECRETS_DIR/db" | tee ~/.netrc > /tmp/bill.cnf && exec sleep 600'`,

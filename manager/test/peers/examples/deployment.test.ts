@@ -86,7 +86,7 @@ describePeer(
           'docker rm --force $(docker ps --all --quiet) || true; stop $MANAGER_PID; unset LEASTWISE_DATA; cd ..',
         )
       })
-      const { text } = blocks(readPage('manager/guides/containers.md')).find((block) =>
+      const { text } = blocks(readPage('../manager/docs/guides/containers.md')).find((block) =>
         block.text.includes('my-worker'),
       )!
       const container = (await follow(['```console', text, '```'].join('\n'))).trim()

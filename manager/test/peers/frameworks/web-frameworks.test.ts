@@ -22,7 +22,7 @@ const PROGRAMS = join(ROOT, `test/dist/web-frameworks-${process.pid}`)
 const JSON_TYPE = { 'content-type': 'application/json' }
 
 /** The programs of the guide. The word after the language of a block is its file name. */
-const recipes = blocks(readFileSync(join(ROOT, 'docs/manager/guides/web-frameworks.md'), 'utf8')).filter(
+const recipes = blocks(readFileSync(join(ROOT, 'manager/docs/guides/web-frameworks.md'), 'utf8')).filter(
   ({ language }) => language === 'js',
 )
 const started = new Set<string>()

@@ -127,7 +127,7 @@ describePeer('a join rule for Kubernetes', needs('kube-apiserver', 'kubectl', 'e
       }
 
       expect(await refusalOf('runner')).toMatch(/^keys-unavailable: .* 403$/)
-      const [printed] = /(?<=`kubectl )get [^`]+/.exec(readPage('manager/guides/joining.md'))!
+      const [printed] = /(?<=`kubectl )get [^`]+/.exec(readPage('../manager/docs/guides/joining.md'))!
       const keys = join(directory, 'keys.json')
       writeFileSync(keys, kubectl(printed.split(' ')))
       const flags = ['--issuer', issuer, '--kubernetes', 'jobs/other', '--keys', keys, '--data', join(directory, 'm')]

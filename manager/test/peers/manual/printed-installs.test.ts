@@ -27,8 +27,8 @@ describePeer('the installation', lacksPackage(), () => {
   it.each([
     ['README.md', 'leastwise'],
     ['docs/operations/deploy.md', '@leastwise/secrets'],
-    ['docs/manager/tutorial.md', 'leastwise'],
-    ['docs/manager/guides/web-frameworks.md', 'leastwise'],
+    ['manager/docs/tutorial.md', 'leastwise'],
+    ['manager/docs/guides/web-frameworks.md', 'leastwise'],
     ['manager/examples/recipes/docker.md', 'leastwise'],
     ['docs/operations/upgrades.md', 'leastwise'],
     ['manager/examples/web-app/README.md', 'leastwise'],

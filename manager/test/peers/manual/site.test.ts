@@ -100,7 +100,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
   ])('finds "%s" first in %s, and in no page of the manager', async (query, expected) => {
     const results = await search('docs/README.html', query)
     expect(results[0]).toBe(expected)
-    expect(results.filter((path) => path.startsWith('docs/manager/'))).toEqual([])
+    expect(results.filter((path) => path.startsWith('manager/docs/'))).toEqual([])
   })
 
   it.each(['ca.evict', 'identity.serveHttps', 'identity.close', 'task.start', 'journal.append', 'publisher.sign'])(
@@ -115,7 +115,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
 
   it.each([
     ['docs/README', 'docs/guides/ca.html'],
-    ['docs/manager/README', 'docs/manager/tutorial.html'],
+    ['manager/docs/README', 'manager/docs/tutorial.html'],
   ])('has the chapters of %s.md in its navigation', async (index, start) => {
     const chapters: readonly string[] =
       readFileSync(join(ROOT, `${index}.md`), 'utf8').match(/(?<=^## ).+(?=\n\n- \[)/gm) ?? []
@@ -127,8 +127,8 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
   })
 
   it('gives the manager its own search and navigation', async () => {
-    const results = await search('docs/manager/README.html', 'tokens.create')
-    expect(results.filter((path) => !path.startsWith('docs/manager/'))).toEqual([])
+    const results = await search('manager/docs/README.html', 'tokens.create')
+    expect(results.filter((path) => !path.startsWith('manager/docs/'))).toEqual([])
     await page.keyboard.press('ArrowDown')
     await page.keyboard.press('Enter')
     await page.waitForURL('**/api/leastwise.html#managertokenscreate')
@@ -137,7 +137,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
   })
 
   it("finds a code of the SDK from the manager's manual too", async () => {
-    const [first] = await search('docs/manager/README.html', 'PEER_EXPIRED')
+    const [first] = await search('manager/docs/README.html', 'PEER_EXPIRED')
     expect(first).toBe('docs/reference/errors.html')
   })
 

@@ -67,7 +67,7 @@ describePeer('the guides to containers and signed images', NEEDS, () => {
     symlinkSync(resolve('node_modules'), join(home, 'node_modules'))
 
     const socket = join(engine.directory, 'docker.sock')
-    const steps = commandsOf('docs/manager/guides/containers.md')
+    const steps = commandsOf('manager/docs/guides/containers.md')
     const script = [
       "trap 'kill $WORKER $MANAGER 2> /dev/null || true' EXIT",
       ...START_MANAGER,

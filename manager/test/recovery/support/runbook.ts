@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { operate } from '../../cluster/support/operator-command.ts'
 
-const OPERATIONS = join(import.meta.dirname, '../../../../docs/manager/operations')
+const OPERATIONS = join(import.meta.dirname, '../../../docs/operations')
 
 /** Runs a command of `leastwise` that must succeed, and returns all its output. */
 export async function leastwise(words: readonly string[], input = ''): Promise<string> {

@@ -6,7 +6,7 @@ import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import { normalizeEncoding, type ProofTarget, toCanonicalQuery } from './proof-url.ts'
 
 // A proof is a JWT as in RFC 9449, with the node's certificates in `x5c` and further claims for the query and
-// the body. It is signed with ES256. There is no access token and no nonce. `docs/manager/contributing/formats/request-proof.md` specifies it.
+// the body. It is signed with ES256. There is no access token and no nonce. `manager/docs/contributing/formats/request-proof.md` specifies it.
 //
 // The signed bytes are base64url text that begins with `eyJ`. Nothing else that a node's key signs has that form: DER
 // begins with 0x30, a TLS handshake has bytes that are not text, and our statements begin with their own label.
