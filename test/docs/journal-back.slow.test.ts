@@ -6,6 +6,7 @@ import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
 import { expect, it } from 'vitest'
 import { ROOT } from '../architecture/repository.ts'
 import { tempDir } from '../support/temp-dir.ts'
+import { blocks } from './blocks.ts'
 
 type Notes = Readonly<Record<string, string>>
 
@@ -15,7 +16,8 @@ const LARGE = 17 * 1024 * 1024
 it('journal-back.mjs copies a state that fits no entry, and a second run keeps later changes', async () => {
   const [store, unlockKey, directory] = [memoryStore(), generateUnlockKey(), tempDir()]
   const notes = { unlockKey, initial: {} as Notes, evolve: (state: Notes, change: Notes) => ({ ...state, ...change }) }
-  const script = readFileSync(join(ROOT, 'examples/move/journal-back.mjs'), 'utf8')
+  const recipe = readFileSync(join(ROOT, 'examples/recipes/move.md'), 'utf8')
+  const script = blocks(recipe).find(({ flags }) => flags[0] === 'journal-back.mjs')!.text
   const body = script.replaceAll(/^import .*/gm, '').replace("'data/single/journal'", 'directory')
   const contextExtensions = [{ openJournal, notes, store, unlockKey, directory }]
   const copyBack = compileFunction(`return (async () => {${body}})()`, [], { contextExtensions }) as () => Promise<void>

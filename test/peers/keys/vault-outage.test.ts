@@ -15,7 +15,7 @@ describePeer('while Vault with the root key is paused', lack, () => {
       const former = tempDir()
       await installProject(former, [], await formerRelease())
       await using shell = await openPageMachine(BUILD_LIMIT_MS)
-      await runPage(shell, readPage('../examples/vault/README.md'))
+      await runPage(shell, readPage('../examples/recipes/vault.md'))
       const command = `cp "$REPOSITORY/test/peers/support/vault-outage.mjs" . && node vault-outage.mjs $VAULT_PID '${former}'`
       expect(await runCommand(shell, { line: 0, command, shown: '' })).toContain('passed')
     },

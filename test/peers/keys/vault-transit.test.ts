@@ -12,7 +12,7 @@ describePeer('with the transit engine of Vault', needs('root', 'unshare', 'ip', 
   const run = async (command: string): Promise<string> => await runCommand(shell, { line: 0, command, shown: '' })
   beforeAll(async () => {
     shell = await openPageMachine()
-    await runPage(shell, readPage('../examples/vault/README.md'))
+    await runPage(shell, readPage('../examples/recipes/vault.md'))
     await run('cp "$REPOSITORY/test/peers/support/vault-transit.mjs" cases.mjs')
   }, BUILD_LIMIT_MS)
   afterAll(async () => {

@@ -4,9 +4,9 @@ import { describePeer, needs } from '../support/needs.ts'
 import { openPageMachine } from '../support/page-machine.ts'
 import { readPage } from '../support/user-project.ts'
 
-describePeer('examples/move', needs('root', 'unshare', 'ip', 'initdb', 'psql', 'openssl'), () => {
+describePeer('examples/recipes/move.md', needs('root', 'unshare', 'ip', 'initdb', 'psql', 'openssl'), () => {
   it('runs as it is written, and loses nothing if the reader takes each step twice', { timeout: 300_000 }, async () => {
-    const sections = readPage('../examples/move/README.md').split(/^## /m)
+    const sections = readPage('../examples/recipes/move.md').split(/^## /m)
     const section = (title: string): string => sections.find((text) => text.startsWith(title))!
     await using shell = await openPageMachine()
     await runPage(shell, section('Prepare the server'))

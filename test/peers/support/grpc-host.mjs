@@ -1,4 +1,4 @@
-// Runs `examples/own-orchestrator` as processes, with gRPC and PostgreSQL. Tests kill them, so they handle no signal.
+// Runs `examples/own-transport` as processes, with gRPC and PostgreSQL. Tests kill them, so they handle no signal.
 //
 //   DATABASE_URL=… UNLOCK_KEYS=NEXT[,FORMER] node main.mjs manager DIRECTORY HOST PORT
 //   INVITATION=… node main.mjs worker DIRECTORY HOST:PORT…

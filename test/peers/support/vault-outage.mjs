@@ -1,4 +1,4 @@
-// A server with the signer of examples/vault, whose Vault is paused by a signal.
+// A server with the signer of examples/recipes/vault.md, whose Vault is paused by a signal.
 // Arguments: the pid of Vault, and a project with the last release. With `worker`, this is one of its two workers.
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'

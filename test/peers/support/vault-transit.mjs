@@ -1,4 +1,4 @@
-// Uses the modules of examples/vault while an operator changes the keys in Vault.
+// Uses the modules of examples/recipes/vault.md while an operator changes the keys in Vault.
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { createCsr } from 'leastwise/identity'

@@ -69,7 +69,7 @@ describe('a manager with a rollback anchor', () => {
     const more = ['--anchor', sandbox.path('anchor')]
     const { stderr } = await run(['manager', '--data', first.data, '--listen', '127.0.0.1:0', ...more])
     expect(stderr).toContain('ANCHOR_EMPTY')
-    const printed = acceptanceIn(page('../../examples/own-log/README.md').split('to an existing log')[1]!)
+    const printed = acceptanceIn(page('../../examples/recipes/own-log.md').split('to an existing log')[1]!)
     expect(acceptanceIn(stderr)).toEqual(printed)
     await (await sandbox.manager('m', '127.0.0.1:0', { more: [...more, ...printed] })).process.kill('SIGTERM')
     expect(await names(await sandbox.manager('m', '127.0.0.1:0', { more }))).toEqual(['kept'])

@@ -25,7 +25,7 @@ describePeer('the example for', needs('root', 'unshare', 'ip', 'curl') ?? lacksP
     await installProject(project, NEXT)
     await using shell = await enterProject(project)
     const { run, follow } = shell
-    const [withManager = '', withAgent = ''] = readPage('../manager/examples/nextjs/README.md').split('## An agent')
+    const [withManager = '', withAgent = ''] = readPage('../manager/examples/recipes/nextjs.md').split('## An agent')
     await run('export NEXT_TELEMETRY_DISABLED=1')
     expect(withManager).toContain('$ npx next build\n')
     await follow(withManager.replace('$ npx next build\n', '$&$ test ! -e manager\n'))
@@ -72,7 +72,7 @@ describePeer('the example for', needs('root', 'unshare', 'ip', 'curl') ?? lacksP
     writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }))
     await using shell = await enterProject(project)
     await shell.run('npm pkg set scripts.build="node $REPOSITORY/node_modules/typescript-native/bin/tsc"')
-    await shell.follow(readPage('../manager/examples/nestjs/README.md'))
+    await shell.follow(readPage('../manager/examples/recipes/nestjs.md'))
     await shell.run('leastwise node ls --data manager | grep worker', '… worker ready …')
     await shell.run('server=$(jobs -p "%node dist"); kill $server; timeout 20 tail --pid $server -f /dev/null')
     await shell.run('node dist/main.js &', 'listening')

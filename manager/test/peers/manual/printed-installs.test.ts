@@ -55,7 +55,7 @@ describePeer('the installation', lacksPackage(), () => {
 
 describePeer('the commands', lacksPackage(), () => {
   it.each([
-    ['examples/own-orchestrator/README.md', 'own-orchestrator', /\bpass [1-9]/],
+    ['examples/own-transport/README.md', 'own-transport', /\bpass [1-9]/],
     ['manager/examples/programs/README.md', '.', /complete: report of tuesday, signed with a key of 13 bytes/],
   ])('of %s run the example, and keep the project', { timeout: BUILD_LIMIT_MS }, async (page, folder, result) => {
     const cwd = tempDir()

@@ -72,7 +72,7 @@ describePeer('the guides to containers and signed images', NEEDS, () => {
       "trap 'kill $WORKER $MANAGER 2> /dev/null || true' EXIT",
       ...START_MANAGER,
       ...steps.slice(0, -1),
-      ...commandsOf('manager/examples/signed-images/README.md'),
+      ...commandsOf('manager/examples/recipes/signed-images.md'),
       ...steps.slice(-1),
       'kill "$MANAGER"; wait "$MANAGER"',
     ]

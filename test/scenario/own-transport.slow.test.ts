@@ -5,9 +5,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { buildProgram, filesOf } from '../support/build-program.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
-const FILES = filesOf('examples/own-orchestrator')
+const FILES = filesOf('examples/own-transport')
 
-describe('examples/own-orchestrator', () => {
+describe('examples/own-transport', () => {
   let built: string
   beforeAll(() => {
     built = buildProgram(FILES)

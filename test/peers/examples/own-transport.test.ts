@@ -33,12 +33,12 @@ function seeded(seed: number): (below: number) => number {
   }
 }
 
-describePeer('examples/own-orchestrator with gRPC and PostgreSQL', needs('initdb', 'pgbouncer'), () => {
+describePeer('examples/own-transport with gRPC and PostgreSQL', needs('initdb', 'pgbouncer'), () => {
   let postgres: TestPostgres
   let built: string
   beforeAll(async () => {
     const host = readFileSync(join(import.meta.dirname, '../support/grpc-host.mjs'), 'utf8')
-    built = buildProgram(new Map([...filesOf('examples/own-orchestrator'), ['main.mjs', host]]))
+    built = buildProgram(new Map([...filesOf('examples/own-transport'), ['main.mjs', host]]))
     postgres = await startPostgres()
   })
   afterAll(async () => {
