@@ -132,8 +132,9 @@ export const RAFT_LOG_ERROR_CODES = [
   'NOT_LOCKED',
   // A snapshot cannot store your application's state, so the log keeps its events, and `lock` of a journal cannot erase
   // a removed value. Cause: `evolve` has put a value into the state that is not plain data, such as `NaN` or an
-  // instance of a class. Remedy: Append an event that removes that value. Or raise `version`, and let `migrate` and
-  // `evolve` return plain data.
+  // instance of a class. For `lock`, another `version` may also have written the last event. Remedy: Append an event
+  // that removes that value. Or raise `version`, and let `migrate` and `evolve` return plain data. After a new
+  // `version`, append an event in that version, and call `lock` there.
   'STATE_NOT_KEPT',
   // Your application's states in a manager, or the state of a journal, would take more than 256 MiB, or more heap than
   // the process has. Cause: No event removes data from a state. Or a state holds a value that is not plain data, such

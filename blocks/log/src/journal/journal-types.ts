@@ -92,8 +92,9 @@ export interface Journal<State, Event> extends AsyncDisposable {
    * Encrypts the journal with this unlock key, which replaces any earlier key. Store the key safely first: the journal
    * cannot be opened without the key.
    *
-   * The call also erases each value that an event has removed. If the state is not plain data, it cannot do that. With
-   * the present key, it then throws `STATE_NOT_KEPT`. With a new key, it sets that key, and warns.
+   * The call also erases each value that an event has removed. It cannot do that if the state is not plain data, or if
+   * another `version` has written the last event. With the present key, it then throws `STATE_NOT_KEPT`. With a new key,
+   * it sets that key, and warns.
    */
   readonly lock: (options: { readonly unlockKey: string }) => Promise<void>
   /**

@@ -10,7 +10,7 @@ import { warnOfSnapshot } from './snapshots.ts'
 import type { BlockState } from './state-types.ts'
 import { lastPositionOf } from './store-reader.ts'
 import type { StoreSession } from './store-session.ts'
-import { writeSnapshot } from './store-snapshots.ts'
+import { type KeyChange, writeSnapshot } from './store-snapshots.ts'
 import type { WriteResult } from './store-writer.ts'
 
 // Limit: attempts of `secrets.remove` or `lock` beside other writers of a `store`.
@@ -35,7 +35,7 @@ async function claimNextRecord<State, Event>({ writer }: StoreSession<State, Eve
 async function attemptRewrite<State, Event>(
   session: StoreSession<State, Event>,
   { decide, retries }: Group<State, Event>,
-  newWrapper: KeyWrapper | null,
+  keyChange: KeyChange | null,
 ): Promise<ClaimResult | WriteResult> {
   const { block, reader, writer, trim } = session
   if (retries === ATTEMPTS_BEFORE_WARNING)
@@ -52,7 +52,7 @@ async function attemptRewrite<State, Event>(
 
   const decision = decide(reader.state())
   const hasAcceptedCall = decision.accepted > 0
-  if (hasAcceptedCall) return await writeSnapshot(session, decision.state, { newWrapper, probesSizeLimit: true })
+  if (hasAcceptedCall) return await writeSnapshot(session, decision.state, { keyChange, probesSizeLimit: true })
 
   // All calls were refused. One of them may repeat a removal whose process has died between its snapshot and its trim.
   // The removed data is then still in the older records, so they are trimmed now.
@@ -84,28 +84,31 @@ function reportOtherKeyChanges<State, Event>(
   })
 }
 
-/** Returns the two methods that replace all records by a snapshot. `rewrap` also changes the unlock key. */
+/** Changes the unlock key. Only an opening with a pair gives `retiredKey`. */
+export type Rewrap = (wrapper: KeyWrapper, retiredKey?: string) => Promise<void>
+
+/** Returns the two methods that replace all records by a snapshot. */
 export function createRewrites<State, Event>(
   session: StoreSession<State, Event>,
   queueOptions: Omit<QueueOptions<State, Event>, 'write'>,
-): Pick<BlockState<State, Event>, 'rewrap' | 'rewrite'> {
+): Pick<BlockState<State, Event>, 'rewrite'> & { readonly rewrap: Rewrap } {
   const { block, reader, snapshotDamage } = session
   /** The new unlock key while `rewrap` runs. Otherwise it is null, and a snapshot keeps the present key. */
-  let newWrapper: KeyWrapper | null = null
-  reportOtherKeyChanges(session, () => newWrapper)
+  let keyChange: KeyChange | null = null
+  reportOtherKeyChanges(session, () => keyChange?.wrapper ?? null)
 
   const write = async (group: Group<State, Event>): Promise<GroupResult> => {
-    const result = await attemptRewrite(session, group, newWrapper)
+    const result = await attemptRewrite(session, group, keyChange)
     return result === 'done' ? 'done' : 'try-again'
   }
   const rewrite = createRewriteQueue({ ...queueOptions, write })
 
-  const rewrap = async (wrapper: KeyWrapper): Promise<void> => {
+  const rewrap: Rewrap = async (wrapper, retiredKey) => {
     // The store may already have a snapshot with this key: from another process, or from a write that seemed to fail.
     reader.offerKey(wrapper)
-    newWrapper = wrapper
+    keyChange = { wrapper, retiredKey }
     await rewrite(() => []).finally(() => {
-      newWrapper = null
+      keyChange = null
     })
     // If the new snapshot reads back damaged, only the former key opens a whole state. So `lock` must fail, or the
     // application would discard that key.

@@ -3,6 +3,7 @@ import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
 import { describe, expect, it, vi } from 'vitest'
 import { openLogInDirectory } from '../../../../blocks/log/src/open/log-in-directory.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
 import { utf8 } from '../support/log-support.ts'
 
 const unlockKey = generateUnlockKey()
@@ -59,7 +60,7 @@ describe('journal.lock', () => {
     expect(again.state).toBe(1)
   })
 
-  it('works at a server whose version is older than the events', async () => {
+  it('keeps the events, and says so, at a server whose version is older than they are', async () => {
     const options = { ...COUNTER, store: memoryStore(), unlockKey }
     await using older = await openJournal(options)
     for (let count = 0; count < 10; count += 1) await older.append(1)
@@ -67,9 +68,64 @@ describe('journal.lock', () => {
     await newer.append(1)
     await newer.lock({ unlockKey })
     await newer.append(1)
-    await older.lock({ unlockKey })
+    await expect(older.lock({ unlockKey })).rejects.toThrowCode('STATE_NOT_KEPT')
     await newer.sync()
     expect(newer.state).toBe(12)
+  })
+})
+
+describe.each([
+  ['a directory', () => ({ directory: tempDir() })],
+  ['a store', () => ({ store: memoryStore() })],
+])('journal.lock after a new version in %s', (_, createPlace) => {
+  async function storeCard({ hasSnapshot }: { hasSnapshot: boolean }) {
+    const { seen, rules } = tableRules()
+    const options = { ...rules, ...createPlace() }
+    await using journal = await openJournal(options)
+    await journal.append({ card: '4242' })
+    if (hasSnapshot) await journal.lock({ unlockKey })
+    else await journal.append({ card: '' })
+    return { seen, options }
+  }
+
+  it('throws while the older events remain, and erases them after the first new event', async () => {
+    const { seen, options } = await storeCard({ hasSnapshot: false })
+    const journal = await openJournal({ ...options, version: 2 })
+    await expect(journal.lock({ unlockKey })).rejects.toThrowCode('STATE_NOT_KEPT')
+    await journal.append({})
+    await journal.lock({ unlockKey })
+    await journal.close()
+    seen.clear()
+    await using again = await openJournal({ ...options, version: 2 })
+    expect([again.state, seen.has('4242')]).toEqual([{ card: '' }, false])
+  })
+
+  it('throws if migrate, also that of a previous version, may have removed a value of the snapshot', async () => {
+    const { options } = await storeCard({ hasSnapshot: true })
+    const second = { initial: {}, evolve: options.evolve, version: 2, migrate: (): Table => ({}) }
+    for (const decider of [second, { version: 3, previous: second }]) {
+      await using journal = await openJournal({ ...options, ...decider })
+      await expect(journal.lock({ unlockKey })).rejects.toThrowCode('STATE_NOT_KEPT')
+    }
+  })
+
+  it('sets a new key, and warns', async () => {
+    const warnings = collectWarnings('STATE_NOT_KEPT')
+    const { options } = await storeCard({ hasSnapshot: false })
+    const newKey = { unlockKey: generateUnlockKey() }
+    const journal = await openJournal({ ...options, version: 2 })
+    await journal.lock(newKey)
+    await journal.close()
+    await using older = await openJournal({ ...options, ...newKey })
+    expect([older.state, warnings()]).toEqual([{ card: '' }, [expect.stringContaining('no event of version 2')]])
+  })
+
+  it('resolves if nothing is left to erase', async () => {
+    const { options } = await storeCard({ hasSnapshot: true })
+    await using unmigrated = await openJournal({ ...options, version: 2 })
+    await using empty = await openJournal({ ...options, ...createPlace(), version: 2, migrate: (): Table => ({}) })
+    await expect(unmigrated.lock({ unlockKey })).resolves.toBeUndefined()
+    await expect(empty.lock({ unlockKey })).resolves.toBeUndefined()
   })
 })
 

@@ -110,3 +110,12 @@ it('stops checking an initial that the host has filled as a cache', async () => 
   await journal.append('second')
   expect(checks).toBe(0)
 })
+
+it('refuses migrate without version, because it would never run', async () => {
+  const decider = { initial: 0, evolve: (sum: number) => sum + 1, migrate: (sum: number) => sum * 100 }
+  for (const mistake of [decider, { ...decider, version: 3, previous: decider }]) {
+    const opening = openJournal({ ...mistake, ...createPlace() })
+    await expect(opening).rejects.toThrow(TypeError)
+    await expect(opening).rejects.toThrow('raise version, or remove migrate')
+  }
+})

@@ -59,10 +59,14 @@ it('no call fails while three busy servers change their unlock key in three roun
   // This server crashes during round 2, and still has the settings of round 1.
   await restart(2, [previous, next])
   for (const number of [1, 2]) await restart(number, [next, previous])
+  // A script with the settings of round 1 runs after the last restart of round 2.
+  await (await startServer([previous, next])).stop()
   for (const number of [0, 1, 2]) await restart(number, next)
   await Promise.all(servers.map(async ({ stop }) => await stop()))
 
-  expect([failures, warnings()]).toEqual([[], []])
+  expect(failures).toEqual([])
+  // Each of the two late processes has four blocks.
+  expect(warnings()).toEqual(Array.from({ length: 8 }, () => expect.stringContaining('was replaced earlier') as string))
   await using journal = await openJournal({ store, unlockKey: next, initial: 0, evolve: (count: number) => count + 1 })
   expect(journal.state).toBe(begun)
   await expect(openCa({ store, unlockKey: previous })).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
