@@ -57,8 +57,9 @@ describe('the README', () => {
     expect(output).not.toContain('has read 4242')
   })
 
-  it('has one line with which its first program runs on a Mac', async () => {
-    const line = blocks(README).find(({ text }) => text.includes('[dangerouslyWriteSecretsToDisk]'))!.text
+  it('has a first program that runs on a Mac with the line from the guide on programs', async () => {
+    const guide = readFileSync(resolve(ROOT, 'docs/guides/programs.md'), 'utf8')
+    const line = blocks(guide).find(({ text }) => text.includes('...onDisk'))!.text
     const changed = FIRST_PROGRAM.replace('{ receiveSecrets }', '{ dangerouslyWriteSecretsToDisk, receiveSecrets }')
       .replace(/^.*receiveSecrets\(.*$/m, line)
       .replace('bill has read 4242\n', '…\n$&')

@@ -231,10 +231,10 @@ export interface SealedFrame {
 }
 
 /**
- * Encrypts `body` as a frame of a log file. The frame is bound to its file and to its position in that file.
+ * Encrypts `body` as a frame of a log file; **without `nonceKey`, two frames of one key and number share a nonce, which
+ * reveals their content,** so use `openEnvelope` for your own Raft storage, where entries are overwritten.
  *
- * **Warning**: without `nonceKey`, two frames of one key and number share a nonce, which reveals their content. Raft
- * overwrites entries, so use `openEnvelope` for your own storage.
+ * The frame is bound to its file and to its position in that file.
  */
 export function sealFrame(
   context: FrameContext,

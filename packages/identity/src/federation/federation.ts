@@ -172,9 +172,9 @@ export const federationOf = (own: TrustDomain): Decider<Federation, FederationCo
  * @example
  * ```ts
  * import { federatedRoots, federationOf, parseCertificateChain, parseTrustDomain } from 'leastwise/identity'
- * import { openCa } from 'leastwise/identity/node'
+ * import { memoryStore, openCa } from 'leastwise/identity/node'
  *
- * await using ca = await openCa({ directory: 'ca' })
+ * await using ca = await openCa({ store: memoryStore() })
  * const own = { trustDomain: parseTrustDomain('ours.example'), roots: parseCertificateChain(ca.trustBundle) }
  *
  * const domains = federatedRoots(own, federationOf(own.trustDomain).initial) // for `svidOf`
