@@ -17,7 +17,7 @@ describe('a descriptor of Protocol Buffers that the build has decoded', () => {
     json: string,
     imports: DescFile[],
   ) => DescFile
-  const files = ['external/src/kms', 'raftlog-etcd/src', 'swarm/src'].flatMap((folder) =>
+  const files = ['external/src/kms', 'external/src/etcd', 'swarm/src'].flatMap((folder) =>
     readdirSync(join(ROOT, inPackages(folder), 'gen'), { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('_pb.ts'))
       .map((path) => join(inPackages(folder), 'gen', path)),

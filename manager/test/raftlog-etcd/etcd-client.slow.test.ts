@@ -6,10 +6,10 @@ import { serverContextOptions } from 'leastwise/identity/node/parts'
 import type { EtcdClient } from 'leastwise/raftlog-etcd'
 import { allowClearText, etcdClient } from 'leastwise/raftlog-etcd/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { statusError, wasNeverSent } from '../../../blocks/external/src/etcd/etcd-status.ts'
+import { KV, Lease, RangeRequest_SortOrder, Watch } from '../../../blocks/external/src/etcd/gen/etcdserverpb/rpc_pb.ts'
 import { identityOf, listen } from '../../../test/blocks/mtls/support/tls-support.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
-import { KV, Lease, RangeRequest_SortOrder, Watch } from '../../packages/raftlog-etcd/src/gen/etcdserverpb/rpc_pb.ts'
-import { statusError, wasNeverSent } from '../../packages/raftlog-etcd/src/node/etcd-status.ts'
 
 const NO_TLS = { trustBundle: '', certificateChain: '', privateKey: '' }
 const call = { signal: new AbortController().signal }

@@ -2,8 +2,8 @@ import { createServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { connectNodeAdapter } from '@connectrpc/connect-node'
 import { expect, it, onTestFinished } from 'vitest'
+import { KV } from '../../../blocks/external/src/etcd/gen/etcdserverpb/rpc_pb.ts'
 import { lastLineOf } from '../../../test/support/leaving-peer.ts'
-import { KV } from '../../packages/raftlog-etcd/src/gen/etcdserverpb/rpc_pb.ts'
 
 const ROUNDS = 300
 

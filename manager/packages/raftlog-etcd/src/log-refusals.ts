@@ -1,6 +1,6 @@
+import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
+import type { KeyValueStore } from '@leastwise/external/etcd/etcd.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
-import { EtcdLogError } from './errors.ts'
-import type { KeyValueStore } from './etcd/etcd.ts'
 
 /** The name of a client's store, for messages. */
 export const storeNameOf = ({ storeName = 'the store' }: KeyValueStore): string => storeName

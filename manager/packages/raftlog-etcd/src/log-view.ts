@@ -1,7 +1,7 @@
 import { createNotifier, equalBytes } from '@leastwise/base'
+import type { KeyValue, Operation } from '@leastwise/external/etcd/etcd.ts'
 import { FRAME_TYPE } from '@leastwise/log/files/frame.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
-import type { KeyValue, Operation } from './etcd/etcd.ts'
 import { decodeHead, encodeHead, type HeadRecord } from './head/head-record.ts'
 import type { Places } from './head/places.ts'
 import type { Roster } from './keys/roster.ts'

@@ -1,7 +1,7 @@
 import { copyArgument } from '@leastwise/base'
+import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { createDek } from '@leastwise/raftlog/format/data-key.ts'
-import { EtcdLogError } from './errors.ts'
 import type { HeadRecord } from './head/head-record.ts'
 import { placesOf } from './head/places.ts'
 import { checkRemembered } from './head/remembered-head.ts'

@@ -1,7 +1,7 @@
+import type { CallOptions, KeyValueStore } from '@leastwise/external/etcd/etcd.ts'
 import type { Appended, AppendOptions, SealedLog, SnapshotSource } from '@leastwise/raftlog/contract/sealed-log.ts'
 import type { Entry, Snapshot } from '@leastwise/raftlog/entry.ts'
 import type { CipherSuite, Clock, RandomSource } from '@leastwise/raftlog/ports.ts'
-import type { CallOptions, KeyValueStore } from './etcd/etcd.ts'
 import type { MemberKey } from './keys/member-key.ts'
 
 /** Options of {@link SharedLog.append}. */

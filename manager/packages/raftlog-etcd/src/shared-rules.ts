@@ -1,3 +1,4 @@
+import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
 import {
   MAX_FRAME_ENTRIES,
   MAX_INDEX,
@@ -6,7 +7,6 @@ import {
   type Snapshot,
 } from '@leastwise/raftlog/entry.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
-import { EtcdLogError } from './errors.ts'
 
 /** The size limit for all entries of one append. It leaves room for other data in etcd's request limit of 1.5 MiB. */
 // Limit: what one command of a manager writes, with etcd, PostgreSQL or a `store`. Beyond it: `ENTRY_TOO_LARGE`.

@@ -1,9 +1,9 @@
 import { createDeadline, joinSignals, onAbort } from '@leastwise/base'
+import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
+import type { KeyValueStore } from '@leastwise/external/etcd/etcd.ts'
 import type { Clock } from '@leastwise/raftlog/ports.ts'
-import { EtcdLogError } from '../errors.ts'
 import { isPassing, leadsNoLonger } from '../log-refusals.ts'
 import type { Leadership } from '../shared-log.ts'
-import type { KeyValueStore } from './etcd.ts'
 import { watchPatienceMs } from './watch-patience.ts'
 
 /** The default duration of a leader's lease, in milliseconds. */

@@ -1,4 +1,11 @@
-import type { KeyRange, KeyValue, RangeAnswer, RangeRequest, WatchAnswer, WatchEvent } from './etcd.ts'
+import type {
+  KeyRange,
+  KeyValue,
+  RangeAnswer,
+  RangeRequest,
+  WatchAnswer,
+  WatchEvent,
+} from '@leastwise/external/etcd/etcd.ts'
 
 /** What one key held from a revision on; null where it was deleted. */
 interface Version {

@@ -1,6 +1,6 @@
+import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
+import type { EtcdClient, KeyRange, WatchAnswer } from '@leastwise/external/etcd/etcd.ts'
 import type { Clock } from '@leastwise/raftlog/ports.ts'
-import { EtcdLogError } from '../errors.ts'
-import type { EtcdClient, KeyRange, WatchAnswer } from './etcd.ts'
 import { compacted, type MemoryStore, memoryStore, within } from './memory-store.ts'
 
 /** An in-memory store for tests and simulations. It behaves like etcd in all calls that this package makes. */

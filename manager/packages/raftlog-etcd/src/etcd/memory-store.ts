@@ -1,6 +1,6 @@
+import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
+import type { EtcdClient, KeyRange, TxnRequest } from '@leastwise/external/etcd/etcd.ts'
 import type { Clock } from '@leastwise/raftlog/ports.ts'
-import { EtcdLogError } from '../errors.ts'
-import type { EtcdClient, KeyRange, TxnRequest } from './etcd.ts'
 import { type KeyHistory, keyHistory } from './key-history.ts'
 
 /** The size limit of a request to etcd, with etcd's default settings. */

@@ -1,4 +1,4 @@
-import type { KeyValueStore } from './etcd.ts'
+import type { KeyValueStore } from '@leastwise/external/etcd/etcd.ts'
 
 /** A silent watch is not believed for longer: its key is read again. */
 const RECHECK_MS = 15_000

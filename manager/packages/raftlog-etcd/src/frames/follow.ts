@@ -1,6 +1,6 @@
 import { equalBytes, type JoinedSignal, joinSignals } from '@leastwise/base'
-import { EtcdLogError } from '../errors.ts'
-import type { WatchAnswer } from '../etcd/etcd.ts'
+import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
+import type { WatchAnswer } from '@leastwise/external/etcd/etcd.ts'
 import { watchPatienceMs } from '../etcd/watch-patience.ts'
 import type { ChainEnd } from '../head/head-record.ts'
 import { rolledBack } from '../log-refusals.ts'

@@ -1,4 +1,4 @@
-import type { KeyRange } from '../etcd/etcd.ts'
+import type { KeyRange } from '@leastwise/external/etcd/etcd.ts'
 
 // Specification: keys in etcd
 // - `head`: last entry, first entry, newest snapshot, a counter of changes

@@ -1,5 +1,5 @@
 import { equalBytes } from '@leastwise/base'
-import { EtcdLogError } from '../errors.ts'
+import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
 import { openFrameAt } from '../frames/frame-reader.ts'
 import type { LogView } from '../log-view.ts'
 import type { LogHead } from '../shared-log.ts'

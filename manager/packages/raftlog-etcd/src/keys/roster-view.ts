@@ -1,5 +1,5 @@
+import type { KeyValue } from '@leastwise/external/etcd/etcd.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
-import type { KeyValue } from '../etcd/etcd.ts'
 import type { Places } from '../head/places.ts'
 import { damaged, rolledBack } from '../log-refusals.ts'
 import type { SharedLogParts } from '../shared-log.ts'

@@ -1,9 +1,9 @@
 import { byteCursor, concatBytes, equalBytes, formatHex, shortText, u8, u16, u32, u64 } from '@leastwise/base'
+import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
 import { FRAME_TYPE } from '@leastwise/log/files/frame.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { dekId } from '@leastwise/raftlog/format/data-key.ts'
 import type { CipherSuite, RandomSource } from '@leastwise/raftlog/ports.ts'
-import { EtcdLogError } from '../errors.ts'
 import type { KeyPin, Member } from '../shared-log.ts'
 import { BOX_KEY_BYTES, BOX_OVERHEAD_BYTES, type MemberKey, openSealed, sealTo } from './member-key.ts'
 import {

@@ -3,9 +3,9 @@ import { isIP, connect as openTcp, type Socket } from 'node:net'
 import { connect as openTls } from 'node:tls'
 import { type Client, createClient } from '@connectrpc/connect'
 import { createGrpcTransport } from '@connectrpc/connect-node'
-import { ClientSession } from '@leastwise/external/connect/client-session.ts'
-import { EtcdLogError } from '../errors.ts'
-import { KV, Lease, Watch } from '../gen/etcdserverpb/rpc_pb.ts'
+import { ClientSession } from '../connect/client-session.ts'
+import { EtcdLogError } from './errors.ts'
+import { KV, Lease, Watch } from './gen/etcdserverpb/rpc_pb.ts'
 
 /** The bytes that etcd may send ahead. The default of 64 KiB allows only 640 KB a second at a round trip of 100 ms. */
 const WINDOW_BYTES = 16 * 1024 * 1024

@@ -1,5 +1,5 @@
 import { Code, ConnectError } from '@connectrpc/connect'
-import { EtcdLogError } from '../errors.ts'
+import { EtcdLogError } from './errors.ts'
 
 // etcd has no codes of its own; these are its words, which its own clients compare as well.
 const FULL = 'database space exceeded'

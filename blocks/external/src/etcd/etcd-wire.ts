@@ -1,5 +1,5 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf'
-import { EtcdLogError } from '../errors.ts'
+import { EtcdLogError } from './errors.ts'
 import type {
   Compare,
   KeyRange,
@@ -10,7 +10,7 @@ import type {
   TxnAnswer,
   TxnRequest,
   WatchAnswer,
-} from '../etcd/etcd.ts'
+} from './etcd.ts'
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
@@ -25,8 +25,8 @@ import {
   type WatchRequestSchema,
   type WatchResponse,
   type TxnRequest as WireTxn,
-} from '../gen/etcdserverpb/rpc_pb.ts'
-import { Event_EventType, type KeyValue as WireKeyValue } from '../gen/mvccpb/kv_pb.ts'
+} from './gen/etcdserverpb/rpc_pb.ts'
+import { Event_EventType, type KeyValue as WireKeyValue } from './gen/mvccpb/kv_pb.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
