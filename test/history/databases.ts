@@ -3,7 +3,9 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { setTimeout as pause } from 'node:timers/promises'
+import { onTestFinished } from 'vitest'
 import { closedAtEnd } from '../blocks/machine/support.ts'
+import { LACK_FOR_ETCD, type MemberNumber, startEtcd } from '../peers/support/etcd-cluster.ts'
 import { startMariadb } from '../peers/support/mariadb.ts'
 import { startReplicaSet } from '../peers/support/mongo-replica-set.ts'
 import { needs } from '../peers/support/needs.ts'
@@ -16,6 +18,8 @@ import { tempDir } from '../support/temp-dir.ts'
 import type { Dice } from './dice.ts'
 
 export type Faults = Readonly<Record<string, (dice: Dice) => Promise<unknown>>>
+
+type Step = (member: MemberNumber) => unknown
 
 export interface Database {
   readonly url: string
@@ -72,6 +76,28 @@ async function onReplicaSet(): Promise<Database> {
   return { url, drivers, faults: { elect, crash: async ({ pick }) => await pick(members).crash() } }
 }
 
+/** Each fault lasts longer than an election. The URL has the options of the client. */
+async function onEtcd(): Promise<Database> {
+  const etcd = await startEtcd()
+  onTestFinished(etcd[Symbol.asyncDispose])
+  const atLeader = (begin: Step, end: Step) => async (dice: Dice) => {
+    const leader = await etcd.leader()
+    // The search for the leader has held up all calls, so they get time to begin again.
+    await pause(200 + dice.below(300))
+    await begin(leader)
+    await pause(2000 + dice.below(2000))
+    await end(leader)
+    await etcd.ready()
+  }
+  const faults = {
+    crash: atLeader(etcd.kill, etcd.start),
+    freeze: atLeader(etcd.pause, etcd.resume),
+    cut: atLeader(etcd.cut, etcd.mend),
+    isolate: atLeader(etcd.isolate, etcd.rejoin),
+  }
+  return { url: `etcd:${JSON.stringify(etcd.optionsOf())}`, faults }
+}
+
 /** For each kind, what this machine lacks for it, and the function that starts it. */
 export const DATABASES: Readonly<Record<string, readonly [lack: string | null, start: () => Promise<Database>]>> = {
   sqlite: [null, async () => onDisk('sqlite')],
@@ -80,5 +106,6 @@ export const DATABASES: Readonly<Record<string, readonly [lack: string | null, s
   mariadb: [needs('mariadbd'), onMariadb],
   redis: [needs('redis-server'), async () => await onServer('redis-server', 'ioredis@6.2.0')],
   mongodb: [needs('mongod'), async () => await onServer('mongod', 'mongodb@6.22.0')],
+  etcd: [LACK_FOR_ETCD, onEtcd],
   'mongodb-set': [needs('mongod'), onReplicaSet],
 }

@@ -14,6 +14,7 @@ import {
 } from 'leastwise/identity/node'
 import { openJournal } from 'leastwise/raftlog/node'
 import { openSecrets } from 'leastwise/secrets/node'
+import { etcdClient, etcdStore } from 'leastwise/stores'
 import { openJoinTokens } from 'leastwise/tokens/node'
 
 const { url, drivers = import.meta.url, hasPlantedBug } = JSON.parse(process.argv[2])
@@ -28,6 +29,7 @@ const STORES = {
   postgres: () => postgresStore(new (load('pg').Pool)({ connectionString: url }).on('error', ignore)),
   mysql: () => mysqlStore(load('mysql2/promise').createPool(url)),
   mongodb: () => mongoStore(new (load('mongodb').MongoClient)(url).db('shop')),
+  etcd: () => etcdStore(etcdClient(JSON.parse(path))),
   redis: () => redisStore(new (load('ioredis').Redis)(url).on('error', ignore)),
 }
 

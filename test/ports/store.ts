@@ -10,12 +10,12 @@ import { until } from '../support/until.ts'
 export type StoreSetUp = () => Promise<() => Store | Promise<Store>>
 
 /** The contract of every {@link Store}: the port itself, and the blocks on it. */
-export function storeContract(name: string, setUp: StoreSetUp): void {
+export function storeContract(name: string, setUp: StoreSetUp, largestRecordBytes = 3_000_000): void {
   describe(`store: ${name}`, () => {
-    it('passes checkStore, and keeps a record of 3 MB', async () => {
+    it(`passes checkStore, and keeps a record of ${largestRecordBytes} bytes`, async () => {
       const connect = await setUp()
       await checkStore(connect)
-      const [store, record] = [await connect(), randomBytes(3_000_000)]
+      const [store, record] = [await connect(), randomBytes(largestRecordBytes)]
       expect(await store.append('large', 0, record)).toBe(true)
       expect(record.equals((await store.read('large', 0))[0]!.record)).toBe(true)
     })

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { checkStore, openCa } from 'leastwise/identity/node'
 import { openSecrets } from 'leastwise/secrets/node'
 import {
+  etcdStore,
   type MongoHandle,
   mongoStore,
   mysqlStore,
@@ -22,6 +23,7 @@ import { closedAtEnd, newCsr, newGrant } from '../../blocks/machine/support.ts'
 import { storeContract } from '../../ports/store.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
+import { type EtcdCluster, LACK_FOR_ETCD, startEtcd } from '../support/etcd-cluster.ts'
 import { startMariadb, type TestMariadb } from '../support/mariadb.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { startPostgres, type TestPostgres } from '../support/postgres.ts'
@@ -31,6 +33,7 @@ import { startServer, type TestServer } from '../support/store-servers.ts'
 const SAMPLE = JSON.parse(
   readFileSync(join(import.meta.dirname, '../../vectors/stores/ready-stores.json'), 'utf8'),
 ) as {
+  readonly etcd: Readonly<Record<string, string>>
   readonly mongo: readonly { readonly record: string }[]
   readonly redis: { readonly key: string; readonly members: readonly string[] }
 }
@@ -399,5 +402,27 @@ describePeer('redisStore', needs('redis-server'), () => {
     }
     expect([await countWarnings(unsafe), await countWarnings(safe)]).toEqual([1, 1])
     expect(warn).toHaveBeenCalledWith(expect.stringContaining('appendonly'), { code: 'LEASTWISE_STORE_NOT_DURABLE' })
+  })
+})
+
+describePeer('etcdStore', LACK_FOR_ETCD, () => {
+  let etcd: EtcdCluster
+  beforeAll(async () => {
+    etcd = await startEtcd()
+  })
+  afterAll(async () => await etcd[Symbol.asyncDispose]())
+
+  let prefixes = 0
+  const setUp = async () => {
+    const prefix = `/${(prefixes += 1)}/`
+    return () => etcdStore(etcd.connect(), { prefix })
+  }
+  storeContract('etcdStore', setUp, 2 ** 20)
+
+  it('serves several servers', async () => await expectServesServers((options) => etcdStore(etcd.connect(), options)))
+
+  it('continues the stored sample', async () => {
+    for (const [key, value] of Object.entries(SAMPLE.etcd)) etcd.etcdctl('put', key, value)
+    await expectContinues(etcdStore(etcd.connect()))
   })
 })

@@ -4,6 +4,7 @@ import { connect as openTls } from 'node:tls'
 import { type Client, createClient } from '@connectrpc/connect'
 import { createGrpcTransport } from '@connectrpc/connect-node'
 import { ClientSession } from '../connect/client-session.ts'
+import type { EtcdClientOptions } from './client-options.ts'
 import { EtcdLogError } from './errors.ts'
 import { KV, Lease, Watch } from './gen/etcdserverpb/rpc_pb.ts'
 
@@ -14,32 +15,6 @@ class EtcdSession extends ClientSession {
   protected override readonly windowBytes = WINDOW_BYTES
 }
 
-/** Allows addresses that begin with `http:`. */
-export const allowClearText: unique symbol = Symbol.for('leastwise.allowClearText')
-
-/** Options of `etcdClient`. */
-export interface EtcdClientOptions {
-  /** The addresses of etcd's members, as `https://host:port`. They are tried in this order. */
-  readonly endpoints: readonly string[]
-  /** The certificates and the key for TLS, as PEM. */
-  readonly tls?: {
-    /** The root certificates that verify etcd's members. */
-    readonly trustBundle: string
-    /** The client's certificate, followed by its intermediate certificates. */
-    readonly certificateChain: string
-    readonly privateKey: string
-    /** The name that the members' certificates must have. The default is the host of each address. */
-    readonly serverName?: string
-  }
-  /** The time limit of one call to one member. The default is 2 seconds. */
-  readonly callTimeoutMs?: number
-  /**
-   * **Warning**: without TLS, an attacker on the network can block the managers' writes, and choose which old state
-   * they read.
-   */
-  readonly [allowClearText]?: true
-}
-
 /** One member of etcd; connected to at the first call. */
 export interface Endpoint extends Disposable {
   readonly kv: Client<typeof KV>
@@ -47,7 +22,7 @@ export interface Endpoint extends Disposable {
   readonly lease: Client<typeof Lease>
 }
 
-/** Largest answer: some of the largest frames, or four chunks of a snapshot. */
+/** Largest answer: some of the largest frames or records, or four chunks of a snapshot. */
 // Limit: answer of etcd. Beyond it: the call fails.
 const MAX_ANSWER_BYTES: number = 16 * 1024 * 1024
 /** Time for one call, or to connect, unless something else is asked for. */
@@ -60,20 +35,6 @@ const PINGS = {
   pingTimeoutMs: 3000,
   // A connection that is closed for being idle while it is asked whether it is there would hang the process in this version of connect-node.
   idleConnectionTimeoutMs: Number.POSITIVE_INFINITY,
-}
-
-function checkedUrl(text: string, options: EtcdClientOptions): string {
-  let url: URL
-  try {
-    url = new URL(text)
-  } catch {
-    throw new TypeError('an endpoint must be an address like https://host:2379')
-  }
-  if (url.protocol !== 'https:' && !(url.protocol === 'http:' && options[allowClearText] === true)) {
-    throw new TypeError('an endpoint must begin with https')
-  }
-  if (url.protocol === 'https:' && options.tls === undefined) throw new TypeError('tls must be given')
-  return url.origin
 }
 
 /**
@@ -120,13 +81,9 @@ function secure(tls: NonNullable<EtcdClientOptions['tls']>): SecureClientSession
   }
 }
 
-/**
- * @throws TypeError if an address is none, or if it is not protected.
- */
+/** `options` must be a result of `readClientOptions`. */
 export function openEndpoints(options: EtcdClientOptions): readonly Endpoint[] {
-  if (options.endpoints.length === 0) throw new TypeError('endpoints must name at least one member of etcd')
-  return options.endpoints.map((text) => {
-    const baseUrl = checkedUrl(text, options)
+  return options.endpoints.map((baseUrl) => {
     const sessionManager = new EtcdSession(baseUrl, PINGS, session(options, baseUrl.startsWith('https:')))
     const transport = createGrpcTransport({
       baseUrl,
@@ -139,7 +96,7 @@ export function openEndpoints(options: EtcdClientOptions): readonly Endpoint[] {
       watch: createClient(Watch, transport),
       lease: createClient(Lease, transport),
       [Symbol.dispose]: () => {
-        sessionManager.abort(new EtcdLogError('ETCD_UNREACHABLE', 'this manager closed the connection'))
+        sessionManager.abort(new EtcdLogError('ETCD_UNREACHABLE', 'this process closed the connection'))
       },
     }
   })

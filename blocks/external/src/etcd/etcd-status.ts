@@ -7,6 +7,8 @@ const COMPACTED = 'required revision has been compacted'
 // Said by this client's own limit, which comes with the same status as a full database.
 const TOO_LARGE_HERE = 'configured readMaxBytes'
 const BUSY = 'too many requests'
+const NO_LEADER = 'etcdserver: no leader'
+const NO_USER = 'etcdserver: user name'
 
 // OpenSSL's and Node's words for "I do not trust this certificate", mine or the other's.
 const UNTRUSTED =
@@ -21,28 +23,61 @@ const SILENT: ReadonlySet<Code> = new Set([
   Code.Internal,
 ])
 
+/** OpenSSL's words for a certificate or key that it cannot load. */
+const UNUSABLE_PEM = 'ERR_OSSL_'
+/** The other side has answered the handshake, and not with TLS. */
+const NO_TLS = /^(?:EPROTO|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/
+
+type Meaning = readonly [code: EtcdLogError['code'], message: string]
+
+/** What a failure of the connection means. Returns null if the call has failed for another reason. */
+function explainConnection(error: unknown): Meaning | null {
+  for (const code of causeCodes(error)) {
+    if (code.startsWith(UNUSABLE_PEM))
+      return ['ETCD_UNTRUSTED', `the client's certificate or key cannot be used (${code}); give a matching pair as PEM`]
+    if (UNTRUSTED.test(code) && code.startsWith('ERR_SSL_'))
+      return ['ETCD_UNTRUSTED', "etcd has refused the client's certificate; check its issuer, its dates and its usage"]
+    if (UNTRUSTED.test(code))
+      return ['ETCD_UNTRUSTED', `the certificate of etcd is not trusted (${code}); check the roots and the names`]
+    if (NO_CONNECTION.has(code))
+      return ['ETCD_UNREACHABLE', `etcd accepts no connection (${code}); check the endpoints, and that its members run`]
+    if (NO_TLS.test(code)) return ['ETCD_UNREACHABLE', 'the other side does not speak TLS; check the endpoints of etcd']
+  }
+  return null
+}
+
+function explain(error: unknown): Meaning {
+  const { code, rawMessage } = ConnectError.from(error)
+  if (rawMessage.includes(FULL))
+    return ['ETCD_FULL', 'etcd is full, because its quota is used up; compact and defragment it, and clear its alarm']
+  if (rawMessage.includes(COMPACTED)) return ['ETCD_COMPACTED', 'etcd has forgotten this revision; read the newest one']
+  if (rawMessage.includes(TOO_LARGE_HERE)) return ['ETCD_ANSWER_INVALID', 'answer of etcd is too large; ask for less']
+  if (rawMessage.includes(NO_LEADER))
+    return ['ETCD_UNREACHABLE', 'etcd has no leader; check that a majority of its members run and reach each other']
+  if (code === Code.PermissionDenied || rawMessage.includes(NO_USER))
+    return ['ETCD_REFUSED', "etcd has denied the permission; check the user and role of the client's certificate"]
+  const ofConnection = explainConnection(error)
+  if (ofConnection !== null) return ofConnection
+  if (code === Code.Unimplemented)
+    return ['ETCD_UNREACHABLE', "another service has answered; check that the endpoints have etcd's port for clients"]
+  if (SILENT.has(code) || rawMessage.includes(BUSY))
+    return [
+      'ETCD_UNREACHABLE',
+      'etcd did not answer, or has no majority; check the endpoints, its members and the network',
+    ]
+  return ['ETCD_REFUSED', 'etcd refused the request; look into its log']
+}
+
 /** What a failed call means. Nothing of the server's text goes into the message: it may name keys. */
 export function statusError(error: unknown): EtcdLogError {
   if (error instanceof EtcdLogError) return error
-  const made = (code: EtcdLogError['code'], message: string): EtcdLogError =>
-    new EtcdLogError(code, message, { cause: error })
-  const { code, rawMessage } = ConnectError.from(error)
-  if (rawMessage.includes(FULL)) return made('ETCD_FULL', 'quota of etcd is used up; compact it, and clear its alarm')
-  if (rawMessage.includes(COMPACTED))
-    return made('ETCD_COMPACTED', 'etcd has forgotten this revision; read the newest one')
-  if (rawMessage.includes(TOO_LARGE_HERE))
-    return made('ETCD_ANSWER_INVALID', 'answer of etcd is too large; ask for less')
-  if (causeCodes(error).some((each) => UNTRUSTED.test(each))) {
-    return made(
-      'ETCD_UNTRUSTED',
-      'etcd and this manager do not trust each other; check the roots, names and certificates',
-    )
-  }
-  if (SILENT.has(code) || rawMessage.includes(BUSY)) {
-    return made('ETCD_UNREACHABLE', 'etcd did not answer, or has no majority; check its members and the network')
-  }
-  return made('ETCD_REFUSED', 'etcd refused the request; look into its log and at the permissions of this manager')
+  const [code, message] = explain(error)
+  return new EtcdLogError(code, message, { cause: error })
 }
+
+/** Whether this result of {@link statusError} comes from a member that has no leader. */
+export const lacksLeader = (error: EtcdLogError | null): boolean =>
+  error?.cause instanceof ConnectError && error.cause.rawMessage.includes(NO_LEADER)
 
 const LEASE_GONE = 'requested lease not found'
 

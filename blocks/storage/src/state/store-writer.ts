@@ -8,6 +8,7 @@
 
 import { pause } from '@leastwise/base/node/pauses.ts'
 import type { Block } from '../block/open-block.ts'
+import { isStoreFull } from '../stores/failure-reason.ts'
 import type { PartedStore } from './record-parts.ts'
 import { type LastRecord, lastPositionOf, type StoreReader } from './store-reader.ts'
 import { type SealedRecord, sealEvents, tagOf, tagOfTrimmed } from './store-records.ts'
@@ -57,7 +58,7 @@ export interface StoreWriter<State> {
 /** Whether the error speaks of a full store. Such a store refuses large records too, but parts would not help. */
 function soundsFull(error: unknown): boolean {
   const { code, message } = Object((Object(error) as Error).cause) as Readonly<Record<string, unknown>>
-  return /full|ENOSPC|no space|EDQUOT|\bOOM\b/i.test(`${String(code)} ${String(message)}`)
+  return isStoreFull(error) || /full|ENOSPC|no space|EDQUOT|\bOOM\b/i.test(`${String(code)} ${String(message)}`)
 }
 
 /** MariaDB cuts the connection after a record that is too large, so the first read may fail too. */

@@ -8,11 +8,14 @@ const MAX_CAUSES = 8
 const QUERY =
   /^\s*(failed query:|(select|with|update|create)\s[^]*\b(from|set|table)\b|(insert|delete)\s+(into|from)\b)/i
 
-/** The codes of PostgreSQL, MariaDB, MongoDB and the system for a lack of room. */
-const FULL_CODES = /^(?:53100|ER_RECORD_FILE_FULL|ER_DISK_FULL|14031|ENOSPC|EDQUOT)$/
-/** Redis and `node:sqlite` have no such code. `redisStore` adds the last phrase once it knows the server's role. */
+/**
+ * A store says that it has no room with the code `DISK_FULL`. It may also pass on its driver's error, so the codes of
+ * PostgreSQL, MariaDB, MongoDB, our client of etcd and the system count too.
+ */
+const FULL_CODES = /^(?:DISK_FULL|53100|ER_RECORD_FILE_FULL|ER_DISK_FULL|14031|ETCD_FULL|ENOSPC|EDQUOT)$/
+/** Redis, `node:sqlite` and other clients of etcd have no such code. */
 const FULL_PHRASES =
-  /OOM command not allowed|database or disk is full|MISCONF Errors writing to the AOF file: No space left|the primary cannot persist: /
+  /OOM command not allowed|database or disk is full|MISCONF Errors writing to the AOF file: No space left|mvcc: database space exceeded/
 /** PostgreSQL may translate its messages, so its codes for "read-only" and "denied" are listed too. */
 const REFUSED =
   /\b(?:is full|no space|ENOSPC|EDQUOT|OOM|read.?only|denied|not authorized|NOPERM|NOREPLICAS|MISCONF|25006|42501)\b/i

@@ -1,5 +1,4 @@
 // These functions only check their arguments. The code of the stores is loaded by the first call of a store.
-import { copyBytes } from '@leastwise/base/copies/copy-argument.ts'
 import {
   hasMethod,
   isSequelizeInMemory,
@@ -11,8 +10,8 @@ import {
   type SqlHandle,
   type SqliteHandle,
 } from './database-handles.ts'
-import { describePollMs, isPollMs } from './poll-interval.ts'
-import { IN_DATABASE, memoryStore } from './store.ts'
+import { loadOnFirstCall } from './load-on-first-call.ts'
+import { memoryStore } from './store.ts'
 import type * as Engines from './store-engines.ts'
 import {
   type ReadyStore,
@@ -23,39 +22,16 @@ import {
 } from './store-options.ts'
 import { type SqlDialect, storeTables } from './store-tables.ts'
 
-function checkPlace(name: string, index: number): void {
-  if (typeof name !== 'string' || !/^[\w.-]{1,100}$/.test(name))
-    throw new TypeError('store: the name is not valid; give 1 to 100 letters, digits, dots, hyphens or underscores')
-  if (!Number.isSafeInteger(index) || index < 0) throw new TypeError('store: the index is not valid; give 0 or more')
-}
-
-/** Returns a store whose first call imports the code of the stores, and calls `open`. */
-function loadOnFirstCall(pollMs: number | undefined, open: (engines: typeof Engines) => ReadyStore): ReadyStore {
-  if (pollMs !== undefined && !isPollMs(pollMs)) throw new RangeError(`pollMs must be ${describePollMs()}`)
-  let opened: ReadyStore | null = null
-  const load = async (name: string, index: number): Promise<ReadyStore> => {
-    checkPlace(name, index)
-    if (opened !== null) return opened
+const withEngines = (pollMs: number | undefined, open: (engines: typeof Engines) => ReadyStore): ReadyStore =>
+  loadOnFirstCall(pollMs, async () => {
     const engines = await import('./store-engines.ts')
-    return (opened ??= engines.withPlainErrors(open(engines)))
-  }
-  return {
-    read: async (name, from) => await (await load(name, from)).read(name, from),
-    append: async (name, index, record) => {
-      // The copy is made before the first `await`, because the caller may change its bytes afterwards.
-      const own = copyBytes(record)
-      return await (await load(name, index)).append(name, index, own)
-    },
-    trim: async (name, before) => await (await load(name, before)).trim(name, before),
-    ...(pollMs === undefined ? {} : { pollMs }),
-    ...{ [IN_DATABASE]: true },
-  }
-}
+    return engines.withPlainErrors(open(engines))
+  })
 
 function sqlStore(dialect: SqlDialect, database: SqlDatabase, options: SqlStoreOptions): ReadyStore {
   const { prefix = '', pollMs, createTables = true } = readSqlStoreOptions(`${dialect}Store`, options)
   const tables = createTables ? storeTables(dialect, { prefix }) : null
-  return loadOnFirstCall(pollMs, (engines) => engines.openSqlStore({ dialect, database, prefix, tables }))
+  return withEngines(pollMs, (engines) => engines.openSqlStore({ dialect, database, prefix, tables }))
 }
 
 /**
@@ -129,7 +105,7 @@ export function sqliteStore(database: SqliteHandle, options: SqlStoreOptions = {
   // Such a database ends with the process anyway, so a store in memory replaces it.
   const { prefix = '', pollMs } = readSqlStoreOptions('sqliteStore', options)
   const store = storeInMemory(database, prefix)
-  return loadOnFirstCall(pollMs, () => store)
+  return withEngines(pollMs, () => store)
 }
 
 /**
@@ -152,7 +128,7 @@ export function mongoStore(db: MongoHandle, options: StoreOptions = {}): ReadySt
       'mongoStore: the first argument is not a supported database; give client.db(NAME) of the package mongodb',
     )
   const { prefix = '', pollMs } = readStoreOptions('mongoStore', options)
-  return loadOnFirstCall(pollMs, (engines) => engines.openMongoStore(db, prefix))
+  return withEngines(pollMs, (engines) => engines.openMongoStore(db, prefix))
 }
 
 /**
@@ -179,5 +155,5 @@ export function redisStore(
       'redisStore: the first argument is not a supported client; give a client of the package redis or ioredis',
     )
   const { prefix = '', pollMs } = readStoreOptions('redisStore', options)
-  return loadOnFirstCall(pollMs, (engines) => engines.openRedisStore(client as RedisHandle, prefix))
+  return withEngines(pollMs, (engines) => engines.openRedisStore(client as RedisHandle, prefix))
 }

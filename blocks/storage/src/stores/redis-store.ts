@@ -145,14 +145,15 @@ async function askForRole(client: Client): Promise<'primary' | 'replica' | 'unkn
 /**
  * Rewords the error MISCONF, which says that the server cannot write to its disk.
  *
- * `isStoreFull` in `failure-reason.ts` matches the words "the primary cannot persist: ". A CA with a full store goes on
- * answering from the state that it has read. That is safe with a primary, which still has all evictions. A stale
- * replica of Valkey gives MISCONF too, and may lack an eviction. So it must never get these words.
+ * With the code `DISK_FULL`, a CA goes on answering from the state that it has read. That is safe with a primary, which
+ * still has all evictions. A stale replica of Valkey gives MISCONF too, and may lack an eviction. So it must never get
+ * that code.
  */
 async function explainMisconf(client: Client, error: unknown): Promise<unknown> {
   if (!hasReason(error, /MISCONF/)) return error
   const role = await askForRole(client)
-  if (role === 'primary') return new Error(`the primary cannot persist: ${reasonOf(error).message}`)
+  if (role === 'primary')
+    return Object.assign(new Error(`the primary cannot persist: ${reasonOf(error).message}`), { code: 'DISK_FULL' })
   if (role === 'replica') return new Error(IS_REPLICA)
   return error
 }

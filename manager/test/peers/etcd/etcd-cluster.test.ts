@@ -2,9 +2,9 @@ import { systemRandom } from 'leastwise/raftlog/node'
 import { createMemberKey } from 'leastwise/raftlog-etcd'
 import { createEtcdLog } from 'leastwise/raftlog-etcd/node'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { type EtcdCluster, type MemberNumber, startEtcd } from '../../../../test/peers/support/etcd-cluster.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { until } from '../../../../test/peers/support/until.ts'
-import { type EtcdCluster, type MemberNumber, startEtcd } from '../support/etcd-cluster.ts'
 import { openManagers, type Run, runProcessesThrough, runThrough } from '../support/etcd-managers.ts'
 
 const TOOLS = needs('root', 'etcd', 'etcdctl', 'ip', 'nsenter', 'openssl', 'setpriv')

@@ -2,10 +2,10 @@ import { systemRandom } from 'leastwise/raftlog/node'
 import { createMemberKey, type MemberKey, type SharedLog } from 'leastwise/raftlog-etcd'
 import { createEtcdLog, type EtcdLogOptions, openEtcdLog } from 'leastwise/raftlog-etcd/node'
 import { afterAll, beforeAll } from 'vitest'
+import { type EtcdCluster, startEtcd } from '../../../../test/peers/support/etcd-cluster.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { logEngineContract } from '../../../../test/ports/log-engine.ts'
 import { etcdClientContract } from '../../ports/etcd-client.ts'
-import { type EtcdCluster, startEtcd } from '../support/etcd-cluster.ts'
 
 describePeer('a log in a real etcd', needs('root', 'etcd', 'etcdctl', 'ip', 'nsenter', 'openssl', 'setpriv'), () => {
   let etcd: EtcdCluster

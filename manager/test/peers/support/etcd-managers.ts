@@ -1,10 +1,10 @@
 import { systemRandom } from 'leastwise/raftlog/node'
 import { createMemberKey, type EtcdClient, type MemberKey, type SharedLog } from 'leastwise/raftlog-etcd'
 import { createEtcdLog, type EtcdLogOptions, openEtcdLog } from 'leastwise/raftlog-etcd/node'
+import type { EtcdCluster, MemberNumber } from '../../../../test/peers/support/etcd-cluster.ts'
 import { until, watchFor } from '../../../../test/peers/support/until.ts'
 import { violations } from '../../raftlog-etcd/history.ts'
 import { appendOne, type Recorder, readWhole, recorder } from '../../raftlog-etcd/writers.ts'
-import type { EtcdCluster, MemberNumber } from './etcd-cluster.ts'
 import { startWriter, type Writer } from './etcd-writers.ts'
 
 const { signal } = new AbortController()

@@ -4,11 +4,12 @@ import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { EtcdClient } from 'leastwise/raftlog-etcd'
-import { type EtcdClientOptions, etcdClient } from 'leastwise/raftlog-etcd/node'
-import { program } from '../../../../test/peers/support/needs.ts'
-import { createSegment, type Namespace } from '../../../../test/peers/support/netns.ts'
-import { until } from '../../../../test/peers/support/until.ts'
+import { type EtcdClient, type EtcdClientOptions, etcdClient } from 'leastwise/stores'
+import { needs, program } from './needs.ts'
+import { createSegment, type Namespace } from './netns.ts'
+import { until } from './until.ts'
+
+export const LACK_FOR_ETCD = needs('root', 'ip', 'nsenter', 'setpriv', 'openssl', 'etcd', 'etcdctl')
 
 const START_MS = 20_000
 const NAMES = ['m0', 'm1', 'm2'] as const
