@@ -10,7 +10,7 @@ import { events, temporaryNodes } from './operation-scenarios.ts'
 import { delivery, evictionLists, storage } from './state-scenarios.ts'
 import type { Scenario } from './steps.ts'
 
-const PAGE = 'docs/concepts.md'
+const PAGE = 'manager/docs/README.md'
 const RULES = {
   admission,
   renewal,
@@ -26,7 +26,7 @@ const RULES = {
 /** The rows of the page's table, without its head, its links and its code marks. */
 const differences = readText(PAGE)
   .split(/^#+ /m)
-  .find((section) => section.startsWith('Where they behave differently'))!
+  .find((section) => section.startsWith('Differences from the blocks'))!
   .replaceAll(/\[([^\]]*)\]\([^)]*\)/g, '$1')
   .replaceAll('`', '')
   .split('\n')

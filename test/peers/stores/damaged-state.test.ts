@@ -14,7 +14,9 @@ import { startMariadb } from '../support/mariadb.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { startPostgres } from '../support/postgres.ts'
 
-const PAGE = blocks(readFileSync(new URL('../../../docs/operations/outages.md', import.meta.url), 'utf8'))
+const PAGE = ['docs/operations/outages.md', 'examples/recipes/damaged-state.md'].flatMap((page) =>
+  blocks(readFileSync(new URL(`../../../${page}`, import.meta.url), 'utf8')),
+)
 const printed = (part: string, name = 'ca'): string =>
   PAGE.find(({ text }) => text.includes(part))!.text.replaceAll("'ca'", `'${name}'`)
 const unlockKey = generateUnlockKey()

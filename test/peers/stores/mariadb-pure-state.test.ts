@@ -16,7 +16,7 @@ import { readPage } from '../support/user-project.ts'
 const KEY = generateUnlockKey()
 const SCHEMA = EXAMPLE_FILES.get('schema.sql')!
 const LONG_SCHEMA = SCHEMA.replace('record text', 'record LONGTEXT')
-const [VERSION, LOAD, REPLACE] = readPage('guides/pure-calls.md').match(/(?<=\| `)(SELECT|UPDATE) [^`]+/g)!
+const [VERSION, LOAD, REPLACE] = readPage('../examples/recipes/one-row.md').match(/(?<=\| `)(SELECT|UPDATE) [^`]+/g)!
 
 /** The store that a reader makes from the three statements of the guide. */
 function storeOf(pool: Pool, replaceSql = REPLACE!): RowStore {
