@@ -6,7 +6,7 @@ import { countIn, decodeBase64, isObject, listIn, namesIn, objectIn, textIn } fr
 import type { Json, JsonObject } from '../json/json.ts'
 import type { Delegation, Dialect, FileFacts, Metadata, Target } from '../metadata.ts'
 import type { KeyReader, PublicKey, WrittenKey } from '../ports.ts'
-import { openEnvelope } from './envelope.ts'
+import { readSignedFile } from './signed-file.ts'
 import { readSigners } from './signers.ts'
 
 const INSTANT = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:\d\d)$/
@@ -109,7 +109,7 @@ export function notaryDialect(reader: KeyReader, digest: Digest): Dialect {
   }
 
   const open = (bytes: Uint8Array, type: string): { readonly body: JsonObject; readonly common: Metadata } => {
-    const { body, signatures, signed } = openEnvelope(bytes, type, (signature) =>
+    const { body, signatures, signed } = readSignedFile(bytes, type, (signature) =>
       METHODS.has(textIn(signature, 'method').toLowerCase()) ? decodeBase64(textIn(signature, 'sig')) : null,
     )
     return { body, common: { version: countIn(body, 'version', 1), expires: expiryOf(body), signed, signatures } }

@@ -17,7 +17,7 @@ import {
 import type { Json, JsonObject } from '../json/json.ts'
 import type { Delegation, Dialect, FileFacts, Metadata, Target } from '../metadata.ts'
 import type { KeyReader, PublicKey, WrittenKey } from '../ports.ts'
-import { openEnvelope } from './envelope.ts'
+import { readSignedFile } from './signed-file.ts'
 import { readSigners } from './signers.ts'
 
 const VERSION = /^1\.\d+(\.\d+)*$/
@@ -129,7 +129,7 @@ function readDelegations(body: JsonObject, reader: KeyReader, digest: Digest): r
 /** Returns the parser for metadata in the format of The Update Framework (TUF), specification 1.0. */
 export function tufDialect(reader: KeyReader, digest: Digest): Dialect {
   const open = (bytes: Uint8Array, type: string): { readonly body: JsonObject; readonly common: Metadata } => {
-    const { body, signatures, signed } = openEnvelope(bytes, type, (signature) => decodeHex(textIn(signature, 'sig')))
+    const { body, signatures, signed } = readSignedFile(bytes, type, (signature) => decodeHex(textIn(signature, 'sig')))
     if (!VERSION.test(textIn(body, 'spec_version'))) throw malformed('another version of the specification than 1')
     return { body, common: { version: countIn(body, 'version', 1), expires: expiryOf(body), signed, signatures } }
   }

@@ -6,7 +6,7 @@ import { MAX_ROLE_KEYS } from '../limits.ts'
 import type { Metadata } from '../metadata.ts'
 
 /** The signed part of a metadata file, and its signatures. */
-export interface Envelope extends Pick<Metadata, 'signed' | 'signatures'> {
+export interface SignedFile extends Pick<Metadata, 'signed' | 'signatures'> {
   readonly body: JsonObject
 }
 
@@ -16,11 +16,11 @@ export interface Envelope extends Pick<Metadata, 'signed' | 'signatures'> {
  * @param type - The required value of `_type`.
  * @param bytesOf - Returns the bytes of a signature, or `null` to ignore that signature.
  */
-export function openEnvelope(
+export function readSignedFile(
   bytes: Uint8Array,
   type: string,
   bytesOf: (signature: JsonObject) => Uint8Array | null,
-): Envelope {
+): SignedFile {
   const file = readObject(bytes)
   const body = objectIn(file.members, 'signed')
   if (textIn(body, '_type') !== type)
