@@ -1,4 +1,4 @@
-// The single packages can be installed in different versions. A link of release 0.16 has no `version`.
+// The single packages can be installed in different versions.
 
 import { LIST_WATCH } from '@leastwise/server/links/list-watch.ts'
 import { IDENTITY_LINK, SECRETS_LINK, TOKENS_LINK } from '@leastwise/storage/block/block-links.ts'

@@ -59,31 +59,30 @@ it('a stored repository of release 0.3 admits its functions, images and exact fi
 
 describe('the publisher', () => {
   it(
-    'writes a form that release 0.2 refuses to read exactly if that release would not check all of the work',
+    'puts each exact field of the work into the signed statement, and leaves out empty ones',
     requires('fetch'),
     async () => {
       const [{ publisher, trust }, { host }] = [await openRepository(), await startRegistry({ 1: manifestOf(1) })]
-      const older = {
+      const basic = {
         plain: { command, may: { secrets: ['*'] } },
         empty: { command, secrets: {}, templates: {}, env: {} },
       }
-      const newer = {
+      const exact = {
         ...Object.fromEntries(
           Object.entries<unknown>({ ...fields }).map(([name, value]) => [name, { command, [name]: value }]),
         ),
         handler: { handler: 'bill' },
         image: { image: `${host}/app:1` },
       }
-      await publisher.sign({ ...older, ...newer })
+      await publisher.sign({ ...basic, ...exact })
       const repository = await trust.refresh()
-      // Release 0.2 refuses a statement with any other member.
-      const isReadable = (name: string): boolean => {
+      const hasOnlyBasicMembers = (name: string): boolean => {
         const statement = (findTarget(repository, name, Date.now())[0]!.custom as JsonObject).get(
           'leastwise',
         ) as JsonObject
         return [...statement.keys()].every((member) => ['command', 'files', 'kind', 'may', 'signed'].includes(member))
       }
-      expect(Object.keys({ ...older, ...newer }).filter(isReadable)).toEqual(Object.keys(older))
+      expect(Object.keys({ ...basic, ...exact }).filter(hasOnlyBasicMembers)).toEqual(Object.keys(basic))
     },
   )
 

@@ -29,7 +29,7 @@ describe('the zone of signed work', () => {
     await expect(publisher.sign({ bill: { command: ['bill'], zone: '../x' } })).rejects.toThrowCode('ZONE_MALFORMED')
   })
 
-  it('is stored beside the statement, so that a worker of release 0.4 still reads the work', async () => {
+  it('is stored beside the statement', async () => {
     const { publisher, published } = await openRepository()
     await publisher.sign({ bill: { command: ['bill'], zone: 'test' } })
     const newest = readdirSync(published).findLast((name) => name.endsWith('.targets.json'))!

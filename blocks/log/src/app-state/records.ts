@@ -4,7 +4,7 @@
 // - `host-recorded`: `event`; `version` if it is above 1
 // - `host-kept`, in snapshots only: `state`; `version` if it is above 1; `exact` if `state` has lost a detail, such as
 //   an object that is in two places. `state` is null if a journal's state is not plain data; `initialNames`, the
-//   names of the fields of `initial`, if that is a plain object. Release 0.16 ignores that list, and drops it
+//   names of the fields of `initial`, if that is a plain object. A snapshot of release 0.16 or older lacks that list
 
 import { MAX_ENTRY_BYTES } from '@leastwise/raftlog/entry.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'

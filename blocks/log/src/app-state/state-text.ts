@@ -38,7 +38,7 @@ export interface EncodedState {
   readonly isPlain: boolean
   /** Why `tagged-json.ts` cannot encode the value; null if it can. */
   readonly flaw: string | null
-  /** Why only a journal can store the value; null if a manager can too. Earlier managers cannot read such a value. */
+  /** Why only a journal can store the value; null if a manager can too. */
   readonly journalOnly: string | null
   /** The approximate size of the value in a snapshot. */
   readonly bytes: number

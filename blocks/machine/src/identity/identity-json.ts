@@ -12,7 +12,7 @@ interface PendingKeyJson {
   readonly privateKey: string
   /** The certificate request, in PEM. */
   readonly csr: string
-  /** Release 0.7 ignores this field. */
+  /** A record of release 0.7 or older lacks this field. */
   readonly returns?: readonly string[] | undefined
 }
 
@@ -22,9 +22,9 @@ export interface IdentityJson {
   readonly pendingKey: PendingKeyJson | null
   readonly previous: CredentialsJson | null
   readonly formerRoots: readonly string[]
-  /** Release 0.6 neither writes nor reads this field. */
+  /** A record of release 0.6 or older lacks this field. */
   readonly keyLinks?: string
-  /** Release 0.10 neither writes nor reads this field. */
+  /** A record of release 0.10 or older lacks this field. */
   readonly host?: IdentityRecord['host']
 }
 

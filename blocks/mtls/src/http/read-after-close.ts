@@ -5,7 +5,7 @@ import { createNotifier } from '@leastwise/base/async/notifier.ts'
  * Makes `for await` read the whole response, even if the HTTP/2 stream has closed before the first read.
  *
  * A short response often arrives in one piece. `stream.closed` is then true while the data still waits in the stream's
- * buffer. Node's own iterator takes that for a premature close, and on Node 24 it throws after the last chunk.
+ * buffer. Bun's iterator takes that for a premature close, and throws.
  *
  * @returns The same stream.
  */

@@ -29,17 +29,11 @@ interface KeptSettings {
   readonly decide: (state: CaState) => readonly CaEvent[]
 }
 
-/**
- * Stores the given settings once, so that two processes with different options do not take turns. Afterwards it stores
- * only a value that has vanished, as in a snapshot of release 0.16.
- */
+/** Stores the given settings once, so that two processes with different options do not take turns. */
 export function keepSettings(storage: Pick<BlockState<CaState, CaEvent>, 'listen' | 'state'>): KeptSettings {
   let pendingSettings: Partial<CaSettings> = {}
-  let seenSettings = storage.state().settings
   const noteStored = (): void => {
-    const { settings } = storage.state()
-    seenSettings = { ...seenSettings, ...settings }
-    pendingSettings = unstoredSettings(settings, pendingSettings) ?? {}
+    pendingSettings = unstoredSettings(storage.state().settings, pendingSettings) ?? {}
   }
   storage.listen(noteStored)
   return {
@@ -48,7 +42,7 @@ export function keepSettings(storage: Pick<BlockState<CaState, CaEvent>, 'listen
       noteStored()
     },
     decide: ({ settings }) => {
-      const changes = unstoredSettings(settings, { ...seenSettings, ...settings, ...pendingSettings })
+      const changes = unstoredSettings(settings, pendingSettings)
       return changes === null ? [] : [{ type: 'counters-raised', ...changes }]
     },
   }

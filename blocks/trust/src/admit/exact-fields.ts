@@ -162,7 +162,7 @@ const singleValue = (value: number | string, name: string): readonly Setting[] =
   { subject: name, value: String(value) },
 ]
 
-/** A new member of {@link ExactFields} needs one entry here. Older nodes refuse work that is signed with it. */
+/** A new member of {@link ExactFields} needs one entry here. A node refuses work with an unknown member. */
 const FIELDS: { readonly [Name in keyof Fields]: FieldRules<Fields[Name]> } = {
   secrets: { read: byName(readSecret), settings: (secrets) => Object.entries(secrets).map(toSecretSetting) },
   sealed: { read: byName(readSecret), settings: (secrets) => Object.entries(secrets).map(toSealedSetting) },

@@ -5,10 +5,7 @@ import { jsonOf } from '../json/json-of.ts'
 import { type ExactFields, readExactFields } from './exact-fields.ts'
 import { type Permissions, readPermissions } from './permissions.ts'
 
-/**
- * The description of signed work that a target carries in its metadata. The optional members and the kind `function`
- * need release 0.3 or later. An older node cannot read a statement that has one of them, and so refuses the work.
- */
+/** The description of signed work that a target carries in its metadata. */
 export interface Statement {
   /** A `program` runs directly on the node. Work that was signed as one kind never runs as another kind. */
   readonly kind: 'program' | 'image' | 'function'
@@ -34,10 +31,7 @@ export interface Statement {
 /** The member of a target's `custom` that is ours. */
 const MEMBER = 'leastwise'
 
-/**
- * The member of a target's `custom` with the zone of work that has no sealed secret. Release 0.4 ignores this member,
- * and would refuse such a zone in the statement.
- */
+/** The member of a target's `custom` with the zone of work that has no sealed secret. Its statement has no zone. */
 export const ZONE_MEMBER = 'leastwise.zone'
 
 /** Wraps content as the `custom` field of a target, under the key `leastwise`. */

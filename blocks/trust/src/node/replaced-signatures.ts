@@ -25,7 +25,7 @@ export interface KeptSignature {
   readonly statement: string
 }
 
-/** The member of a target's `custom` that lists the signatures which the target has replaced. Release 0.3 ignores it. */
+/** The member of a target's `custom` that lists the signatures which the target has replaced. */
 const REPLACES_MEMBER = 'leastwise.replaces'
 // Limit: times that an image can be signed anew before a copy of a service cannot restart with its own.
 // Beyond it: `TASK_UNTRUSTED`.

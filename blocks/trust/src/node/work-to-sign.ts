@@ -192,13 +192,13 @@ export function workTarget(work: ResolvedWork, signed: number, former?: Target):
   const exact = readExactFields(toJson(fields))
   // `parseZone` throws for an invalid name.
   if (zone !== undefined) parseZone(zone)
-  // `custom` holds the statement, which describes the work. Release 0.4 would refuse a zone in the statement of work
-  // without sealed secrets. So that zone goes into a member beside the statement, which that release ignores.
+  // `custom` holds the statement, which describes the work. The zone of work without sealed secrets goes into a
+  // member beside the statement.
   const isSealed = exact.sealed !== undefined
   const besideStatement = !isSealed && zone !== undefined ? { [ZONE_MEMBER]: zone } : {}
   const kindWithoutImage = handler === undefined ? 'program' : 'function'
   const kind = image === undefined ? kindWithoutImage : 'image'
-  // Undefined members are left out. So work without the newer fields stays readable for older nodes.
+  // Undefined members are left out.
   const newerFields = { handler, image: image?.name, exact: Object.keys(exact).length === 0 ? undefined : exact }
   const untimedStatement = {
     kind,

@@ -3,8 +3,7 @@ import { countIn, isObject, namesIn, objectIn, textIn } from '../json/fields.ts'
 import type { JsonObject } from '../json/json.ts'
 import type { Target, Targets } from '../metadata.ts'
 
-// Zones and sealed values are targets of the top role. A delegated role can sign neither. A release before 0.4 cannot
-// read their `kind`, so it admits no work by them.
+// Zones and sealed values are targets of the top role. A delegated role can sign neither.
 
 /** The zone key, encrypted to one recipient. */
 export interface ZoneKeyCopy {

@@ -53,8 +53,8 @@ function listDeliveryRootsWithSocket(moreParents: readonly string[]): readonly s
 }
 
 /**
- * Wipes a delivery root if its worker is dead. A directory without a socket is never passed here, because it may belong
- * to a running worker of an earlier release.
+ * Wipes a delivery root if its worker is dead. A directory without a socket is never passed here, because nothing shows
+ * whether its process still runs.
  */
 export async function wipeDeliveryRootIfWorkerDead(
   root: string,

@@ -27,7 +27,7 @@ export interface SharedFileSteps extends FileSteps {
 /** `refused` means that the check has returned false, and `disturbed` that other writers have stopped each attempt. */
 export type SharedFileOutcome = 'disturbed' | 'refused' | 'replaced'
 
-/** Releases up to 0.15 left out the random part. */
+/** A file that release 0.15 or older has left behind lacks the random part. */
 const TEMPORARY_ENDING = /^\.tmp(\.[0-9a-f]{16})?$/
 /** Two writers can remove each other's file. Each then tries again, after a random pause below the next limit. */
 const MAX_PAUSES_MS = [10, 20, 40, 80, 160, 320, 640, 1280, 2560, 2560]

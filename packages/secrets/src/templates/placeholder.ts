@@ -22,7 +22,7 @@ export interface Placeholder {
    * How to write a percent sign, which Python's `configparser` reads as the start of a reference. `doubled` writes
    * `%%`. `refused` writes it unchanged, with a warning.
    */
-  // Release 0.3 refuses the value instead, which explains the name.
+  // Stored templates have the name `refused`, so it stays.
   readonly percent?: 'doubled' | 'refused'
 }
 

@@ -27,7 +27,6 @@ describe('a state that outgrows one record of its store', () => {
     expect(new Set(warnings())).toEqual(new Set(['LEASTWISE_SNAPSHOT_FAILED']))
     await other.set('evicted')
     expect((await openTable({ store })).keys()).toHaveLength(31)
-    // Release 0.7 reads the last record as a snapshot, and refuses its version.
     for (const { record } of rows.get('tokens')!)
       expect(Buffer.from(record).toString('latin1', 0, 60)).toMatch(/^leastwise-tokens 3 part \d+ [0-9a-f]{16} \d \d\n/)
   })
@@ -95,7 +94,7 @@ describe('a state that outgrows one record of its store', () => {
   })
 })
 
-describe('a large state stays whole, as release 0.7 reads it,', () => {
+describe('a large state stays in whole records', () => {
   it('if the store takes it', async () => {
     const { store, hasParts, written } = spiedStore()
     await grow(await openTable({ store }), 70, 30)

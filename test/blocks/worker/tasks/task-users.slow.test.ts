@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { LINK_VERSION } from '@leastwise/storage/block/block-links.ts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { freshRoot } from '../../../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../support/probes.ts'
@@ -23,7 +24,7 @@ const [app, tmpfs, mark] = process.argv.slice(2)
 const ca = { clusterId: 'c', node: async () => ({}), evictions: async () => '' }
 const secrets = await openSecrets({ store: memoryStore(), unlockKey: generateUnlockKey(), ca })
 const link = {
-  version: 1,
+  version: ${LINK_VERSION},
   credentials: () => '',
   confirmList: () => {},
   renewIfDueSoon: async () => {},
