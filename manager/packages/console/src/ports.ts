@@ -200,8 +200,15 @@ export interface AuditRecord {
 /** A manager in this process answers at once, and a client of a remote manager answers with a promise. */
 type Answer<Value> = Promise<Value> | Value
 
+export const SECRET_PROGRAMS: unique symbol = Symbol.for('leastwise.secretPrograms')
+
 /** The read-only calls that the console uses. The results of `openManager` and `connectManager` have them. */
 export interface ConsoleManager {
+  /** @internal */
+  readonly [SECRET_PROGRAMS]?: () => Answer<{
+    readonly taskIds: readonly string[]
+    readonly services: readonly string[]
+  }>
   readonly status: () => Promise<Status>
   readonly nodes: {
     readonly list: (filter?: { readonly id?: readonly string[] }) => Answer<readonly Node[]>

@@ -3,6 +3,7 @@ import { removeDeadLinks } from './dead-links.ts'
 import { type Reply, renderPage, type Section } from './html/document.ts'
 import { html } from './html/markup.ts'
 import { panel } from './html/parts.ts'
+import { withMaskedPrograms } from './masked-programs.ts'
 import type { View, ViewContext } from './view.ts'
 import { showAudit } from './views/audit.ts'
 import { showNode } from './views/node.ts'
@@ -19,16 +20,18 @@ import { showTokens } from './views/tokens.ts'
 interface Route extends Section {
   readonly showAll: (context: ViewContext) => Promise<View>
   readonly showOne?: (context: ViewContext, name: string) => Promise<View | undefined>
+  /** Whether a page of the section lists tasks or services. */
+  readonly showsPrograms?: boolean
   /** The section exists only if the manager has this member. */
   readonly needs?: 'audit' | 'operators'
 }
 
 const ROUTES: readonly Route[] = [
   { path: '', label: 'Overview', showAll: showOverview },
-  { path: 'nodes', label: 'Nodes', showAll: showNodes, showOne: showNode },
-  { path: 'secrets', label: 'Secrets', showAll: showSecrets, showOne: showSecret },
-  { path: 'services', label: 'Services', showAll: showServices, showOne: showService },
-  { path: 'tasks', label: 'Tasks', showAll: showTasks, showOne: showTask },
+  { path: 'nodes', label: 'Nodes', showAll: showNodes, showOne: showNode, showsPrograms: true },
+  { path: 'secrets', label: 'Secrets', showAll: showSecrets, showOne: showSecret, showsPrograms: true },
+  { path: 'services', label: 'Services', showAll: showServices, showOne: showService, showsPrograms: true },
+  { path: 'tasks', label: 'Tasks', showAll: showTasks, showOne: showTask, showsPrograms: true },
   { path: 'tokens', label: 'Joining', showAll: showTokens },
   { path: 'operators', label: 'Operators', showAll: showOperators, needs: 'operators' },
   { path: 'audit', label: 'Audit', showAll: showAudit, needs: 'audit' },
@@ -49,7 +52,9 @@ export async function renderRoute(route: string, context: ViewContext): Promise<
   const reply = async (status: number, view: View): Promise<Reply> =>
     await renderPage(status, view, { ...context, sections, current: found })
   try {
-    const view = await (name === undefined ? found?.showAll(context) : found?.showOne?.(context, name))
+    const masked =
+      found?.showsPrograms === true ? { ...context, manager: withMaskedPrograms(context.manager) } : context
+    const view = await (name === undefined ? found?.showAll(masked) : found?.showOne?.(masked, name))
     if (view === undefined) return await reply(404, NOT_FOUND_VIEW)
     // The overview names only items of the current status, and has to work while lists get no answer.
     if (path === '') return await reply(200, view)

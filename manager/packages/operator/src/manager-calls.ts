@@ -19,6 +19,7 @@ import {
   createSettingsMethods,
   createTaskMethods,
   createTokenMethods,
+  findSecretPrograms,
   type HealthMethods,
   type IdentityMethods,
   type JoinRuleMethods,
@@ -93,6 +94,11 @@ export const createManagerMethods = <Where extends Place>(
     waiting,
   )
 
+/** The console reads this hidden member. Its `ports.ts` has the same symbol. */
+const createConsoleLink = <Where extends Place>({ read }: OperationCaller<Where>): object => ({
+  [Symbol.for('leastwise.secretPrograms')]: () => read(findSecretPrograms, {}),
+})
+
 const methodsOf = <Where extends Place>(
   caller: OperationCaller<Where>,
   waiting: Parameters<typeof createManagerMethods>[1],
@@ -100,6 +106,7 @@ const methodsOf = <Where extends Place>(
   ...createAuditMethods(caller),
   ...createHealthMethods(caller),
   ...createKeyMethods(caller),
+  ...createConsoleLink(caller),
   secrets: { ...createSecretMethods(caller), rotate: createSecretRotateMethod(caller, waiting) },
   tasks: { ...createTaskMethods(caller), create: buildTaskCreateMethod(caller, waiting) },
   services: {

@@ -4,6 +4,7 @@ import { type Content, html, type Markup } from '../html/markup.ts'
 import { badge, bar, identifier, muted, panel, pathOf, sideBySide, toneOf } from '../html/parts.ts'
 import type { ConsoleManager, Node, Status } from '../ports.ts'
 import type { View, ViewContext } from '../view.ts'
+import { listAbsentWorkers } from './absent-workers.ts'
 import { renderExpiryChart } from './expiry-chart.ts'
 import { listProblems, renderProblems } from './problems.ts'
 import { hasFailed, stateOf } from './tasks.ts'
@@ -97,7 +98,8 @@ export async function showOverview(given: ViewContext): Promise<View> {
   let hosts: ReadonlyMap<string, string | null> | undefined
   const hostOf = (nodeId: string) => (hosts ??= new Map(lists?.nodes.map(({ id, host }) => [id, host]))).get(nodeId)
   const isManager = (nodeId: string): boolean => lists?.nodes.find(({ id }) => id === nodeId)?.role === 'manager'
-  const problems = listProblems({ ...context, hostOf, isManager }, status)
+  const withNames = { ...context, hostOf, isManager }
+  const problems = [...listProblems(withNames, status), ...listAbsentWorkers(withNames, lists?.nodes ?? [], status)]
   return {
     title: 'Overview',
     summary: [

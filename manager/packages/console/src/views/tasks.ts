@@ -14,6 +14,7 @@ import {
   relativeTime,
   secretLinks,
 } from '../html/parts.ts'
+import { MASK } from '../masked-programs.ts'
 import type { Task, Work } from '../ports.ts'
 import type { View, ViewContext } from '../view.ts'
 
@@ -39,6 +40,7 @@ const PATH_START = /^(?!-)[\p{L}\p{M}\p{N}_.+@~/-]*/u
 
 /** A user may give a whole shell command as the program, such as `PGPASSWORD=x psql`. */
 function formatProgram(word: string): string {
+  if (word === MASK) return word
   const [path = ''] = PATH_START.exec(word) ?? []
   return hideCredentials(path === word ? path : `${path}...`)
 }

@@ -13,6 +13,7 @@ import {
   type CallOperation,
   defineListOperation,
   type ListOperation,
+  type NoFields,
   type OperationField,
   type OperationFields,
   type ReadOperation,
@@ -164,6 +165,21 @@ export const inspectTask: ReadOperation<TaskIdInput, TaskDetails> = {
   needs: 'read',
   method: 'tasks.inspect',
   fields: { id: taskIdField },
+}
+
+/** The tasks and services whose program has the value of a secret. */
+export interface SecretPrograms {
+  readonly taskIds: readonly string[]
+  readonly services: readonly string[]
+}
+
+/** Only the console calls this operation. */
+export const findSecretPrograms: ReadOperation<NoFields, SecretPrograms> = {
+  path: 'task/secret-programs',
+  form: 'read',
+  needs: 'read',
+  method: 'createConsole',
+  fields: {},
 }
 
 export const awaitTask: StreamOperation<TaskIdInput & { readonly lostAfterMs?: number }, TaskAnswer> = {

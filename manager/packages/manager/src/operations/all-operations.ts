@@ -18,6 +18,7 @@ import { createRoleHandlers } from './role-operations.ts'
 import { createRootHandlers } from './root-operations.ts'
 import { createSecretRotationHandlers } from './rotation-operations.ts'
 import { createSecretHandlers } from './secret-operations.ts'
+import { createSecretProgramHandlers } from './secret-programs.ts'
 import { createServiceHandlers } from './service-operations.ts'
 import { createServiceOutputHandlers } from './service-output.ts'
 import { createSettingsHandlers } from './settings-operations.ts'
@@ -46,6 +47,7 @@ const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSign
     createRootHandlers,
     createSecretRotationHandlers,
     createSecretHandlers,
+    createSecretProgramHandlers,
     createServiceHandlers,
     createServiceOutputHandlers,
     createSettingsHandlers,

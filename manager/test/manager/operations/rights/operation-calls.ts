@@ -46,7 +46,7 @@ export async function prepare(rights: OperatorRights, options: Parameters<typeof
   const reads: Calls = {
     ...each(`status metrics events cluster/overview cluster/settings ca/info ca/issuers ca/bundle ca/tasks oidc/documents
       root/status root/wait trust/publication node/ls node/waiting node/evictions operator/ls token/ls join-rule/ls
-      secret/ls secret/receipts receipt/ls task/ls service/ls identity/ls audit/ls audit/export`),
+      secret/ls secret/receipts receipt/ls task/ls task/secret-programs service/ls identity/ls audit/ls audit/export`),
     ...each('node/inspect node/blast-radius', { id: agent.id }),
     ...each('secret/inspect secret/versions secret/explain secret/rotation', { secret }),
     ...each('task/inspect task/wait', { id }),

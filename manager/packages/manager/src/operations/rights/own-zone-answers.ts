@@ -10,6 +10,7 @@ import {
   evictNode,
   explainSecret,
   findBlastRadius,
+  findSecretPrograms,
   followEvents,
   followSecretRotation,
   forgetServiceVolume,
@@ -160,6 +161,8 @@ export const OWN_ZONE_ANSWERS: Readonly<Partial<Record<string, Shape<never>>>> =
   ),
 
   ...forAll([runTask, inspectTask, listTasks], TASK),
+  // The lists are empty for each caller with a zone.
+  [findSecretPrograms.path]: whole,
   // The task was checked when the call began, and the history may have dropped it since.
   [awaitTask.path]: TASK_FIELDS,
   [runTaskToCompletion.path]: fields<Contract.TaskLine & Contract.TaskProgress>([...LINE, 'hasEnded', 'isBack'], {
