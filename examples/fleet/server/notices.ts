@@ -7,7 +7,8 @@ const COOKIE_OPTIONS = { path: '/', httpOnly: true, sameSite: 'lax', maxAge: 60 
 const NOTICES = {
   customer: 'The customer is added. You can now add its machines.',
   secret: 'The secret is changed. Each machine gets it as soon as it is online.',
-  removal: 'The machine is removed. If it has had its customer’s secret, change that secret now.',
+  removal: 'The machine is removed. It has had its customer’s secret, so change that secret now.',
+  removalBeforeJoin: 'The machine is removed. It has never joined, and its install command no longer works.',
 }
 
 export function redirectWithNotice(reply: FastifyReply, notice: keyof typeof NOTICES): FastifyReply {

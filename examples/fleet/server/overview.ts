@@ -45,8 +45,10 @@ export async function readOverview(fleet: Fleet): Promise<Overview> {
   function toMachine(row: MachineRow): Machine {
     const { tokenId, name, customer } = row
     const node = row.nodeId === null ? nodesByTokenId.get(tokenId) : nodesById.get(row.nodeId)
-    const hasCurrentSecret = node !== undefined && row.secretVersion === currentVersions.get(customer)
-    return { tokenId, name, customer, state: stateOf(row, node), node, hasCurrentSecret }
+    const state = stateOf(row, node)
+    // A stopped agent has wiped its secret, and the server cannot tell it from one that has lost its network.
+    const hasCurrentSecret = state === 'online' && row.secretVersion === currentVersions.get(customer)
+    return { tokenId, name, customer, state, node, hasCurrentSecret }
   }
 
   return {
