@@ -48,6 +48,17 @@ describePeer('a program of a worker without root', needs('ip'), () => {
   describe('with a block in its cwd', requires('mount', 'user namespaces'), () => {
     const machine = { setup: CREATE_APP, rights: asUser() }
 
+    it('cannot write to a hidden file, or to the files that SQLite keeps beside it', async () => {
+      const setup = `${CREATE_APP}; for each in db db-wal; do echo kept >/mnt/app/$each; chmod 666 /mnt/app/$each; done`
+      const writeTo = (name: string) => ({
+        script: `(echo lost >${name}) 2>/dev/null || echo refused; cat ${name}`,
+        cwd: '/mnt/app',
+        hide: ['/mnt/app/db'],
+      })
+      const { outputs } = await runJobs({ ...machine, setup }, { file: writeTo('db'), side: writeTo('db-wal') })
+      expect(outputs).toEqual({ file: 'refused', side: 'refused' })
+    })
+
     it('keeps a new journal out of that directory until it has ended', async () => {
       const { outputs } = await runJobs(machine, { job: JOB_BESIDE_A_JOURNAL })
       expect(outputs).toEqual({ job: 'DATA_DIRECTORY_OPEN, then opened' })

@@ -13,6 +13,8 @@ export const VIEW_ROOT = '/sys'
 /** A file in `VIEW_ROOT` that covers hidden files. With `/dev/null` in its place, `cp -r` and `tar` would fail. */
 export const EMPTY_FILE = '/sys/proc/empty'
 
+export const CLOSED_HOME = '/leastwise-home'
+
 /**
  * The system directories that a task sees in its restricted root file system. Some are included because
  * `/etc/resolv.conf` may link into them.
@@ -42,13 +44,14 @@ const WRITE_RESOLVER = `[ -z "$resolver" ] || [ -e /etc/resolv.conf ] ||
  * - `$2`: the task's own mounts, as lines of fstab(5)
  * - `$3`: further such lines, which cover paths in the task's `/proc`
  * - `$4`: the options of the tmpfs that becomes the root
- * - `$5`: the number of hidden files, which follow it
+ * - `$5`: `UID:GID`
+ * - `$6`: the number of hidden files, which follow it
  *
  * The steps are:
  *
  * 1. A tmpfs at `VIEW_ROOT` becomes the new root. The script's scratch files lie in `proc`, which step 4 covers.
  * 2. `find` lists in `proc/closed` what is not world-readable in `/etc`. The first loop covers each entry that this user
- *    can access: a directory with the empty `proc/nothing`, and a file with `/dev/null`. `find` exits with 1 if it
+ *    can access: a directory with the empty `proc/nothing`, and a file with `EMPTY_FILE`. `find` exits with 1 if it
  *    cannot list a directory. That is accepted, because the task cannot list that directory either.
  * 3. The second loop covers only SQLite's side files. The lines in `$own` cover the hidden files themselves.
  * 4. `proc/mounts` gets the lines in `$own`, and those for the system directories, the devices and `/proc`. One
@@ -60,21 +63,21 @@ const WRITE_RESOLVER = `[ -z "$resolver" ] || [ -e /etc/resolv.conf ] ||
  * 6. The lines in `$in_proc` come last, because `umount` needs `/proc`.
  */
 const mountClosedView = (): string => `set -eu
-mount=$1 own=$2 in_proc=$3 options=$4 hidden=$5
+mount=$1 own=$2 in_proc=$3 options=$4 ids=$5 hidden=$6
 ${FIND_SPARE}
-shift 5
+shift 6
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 "$mount" -n -t tmpfs -o "$options" view ${VIEW_ROOT}
 cd ${VIEW_ROOT}
 mkdir -p -m 1777 ${TEMPORARY_DIRECTORIES.map((path) => `.${path}`).join(' ')}
-mkdir -p old proc/nothing dev/pts
+mkdir -p -m 700 old proc/nothing dev/pts .${CLOSED_HOME}
 : >${EMPTY_FILE}
 find /etc '(' -type d ! -perm -005 -o ! -type d ! -type l ! -perm -004 ')' -prune -print >proc/closed 2>proc/faults || [ $? = 1 ]
 while IFS= read -r each; do
   if [ -d "$each" ]; then
-    [ ! -r "$each" ] && [ ! -x "$each" ] || "$mount" -n --bind proc/nothing "$each"
+    [ ! -r "$each" ] && [ ! -x "$each" ] || "$mount" -n --bind -o ro proc/nothing "$each"
   elif [ -r "$each" ]; then
-    "$mount" -n --bind /dev/null "$each"
+    "$mount" -n --bind -o ro ${EMPTY_FILE} "$each"
   fi
 done <proc/closed
 while [ "$hidden" -gt 0 ]; do
@@ -112,26 +115,25 @@ if [ -n "$in_proc" ]; then
 fi
 ${WRITE_RESOLVER}`
 
-export const CLOSED_HOME = '/leastwise-home'
-
 /**
  * Covers the files that would stop ssh. In a user namespace, root's settings seem to belong to nobody, so ssh refuses to
  * include them. It also needs a passwd entry, and the task cannot ask a directory service for one. ssh takes the home
  * from the user's first entry. So the new entry comes before that of the worker's account, and keeps its name.
  *
+ * `cover FILE` mounts a copy over the file, and `cover FILE -` begins that copy with the standard input.
+ *
  * This runs after `pivot_root`, where no link leads to a hidden file. A failure is accepted.
  */
 const suitSsh = (): string => `cover() {
-  (umask 022 && cat >/dev/copy && "$mount" -n --bind -o ro /dev/copy "$1") || :
+  (umask 022 && cat \${2-} "$1" >/dev/copy && "$mount" -n --bind -o ro /dev/copy "$1") || :
   rm -f /dev/copy
 }
 {
   for each in /etc/ssh/ssh_config.d/*.conf /etc/crypto-policies/back-ends/openssh.config; do
-    [ ! -f "$each" ] || [ ! -r "$each" ] || [ -O "$each" ] || cover "$each" <"$each"
+    [ ! -f "$each" ] || [ ! -r "$each" ] || [ -O "$each" ] || cover "$each"
   done
   name=$(id -un) || name=leastwise-task
-  printf '%s\\n' "$name:x:$(id -u):$(id -g):$name:${CLOSED_HOME}:/bin/sh" | cat - /etc/passwd | cover /etc/passwd
+  printf '%s\\n' "$name:x:$ids:$name:${CLOSED_HOME}:/bin/sh" | cover /etc/passwd -
 } >/dev/null 2>&1 || :`
 
-export const closedViewScript = (): string =>
-  [mountClosedView(), `mkdir -m 700 ${CLOSED_HOME}`, suitSsh(), runAsFirstProcess()].join('\n')
+export const closedViewScript = (): string => [mountClosedView(), suitSsh(), runAsFirstProcess()].join('\n')

@@ -59,11 +59,19 @@ export const SIDE_SUFFIXES: readonly string[] = ['-wal', '-shm', '-journal']
  * is not SQLite's, and may lead anywhere.
  */
 export const hideSideFiles = (cover: string): string => `for each in ${SIDE_SUFFIXES.join(' ')}; do
-  [ ! -f "$1$each" ] || [ -L "$1$each" ] || "$mount" -n --bind ${cover} "$1$each" 2>/dev/null || :
+  [ ! -f "$1$each" ] || [ -L "$1$each" ] || "$mount" -n --bind -o ro ${cover} "$1$each" 2>/dev/null || :
 done`
 
 /** The option of mount(8) that creates a missing mount point. */
 export const MADE = 'X-mount.mkdir'
+
+/** Formats one line of fstab(5). ASCII white space separates the fields, so it is escaped inside a field. */
+export const mountLine = (source: string, target: string, type: string, options: string): string =>
+  [source, target, type, options]
+    .map((field) =>
+      field.replace(/[\t-\r \\#]/g, (character) => `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`),
+    )
+    .join(' ')
 
 /** The prefix of the variables that carry the task's environment through the privileged steps of its start. */
 export const CARRIER = 'LEASTWISE_CARRIED_'

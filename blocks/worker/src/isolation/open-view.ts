@@ -5,48 +5,43 @@
 // a link that leads past a private directory.
 
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
-import { FIND_SPARE, hideSideFiles, MADE, runAsFirstProcess } from './isolation-script.ts'
+import { dirname, join } from 'node:path'
+import { FIND_SPARE, hideSideFiles, MADE, mountLine, runAsFirstProcess } from './isolation-script.ts'
+import { isOfProcess, isWithin, type Location, locate } from './paths.ts'
 import { TEMPORARY_DIRECTORIES, tmpfsLimits } from './temporary-directories.ts'
 import type { TaskUser, View, ViewRequest } from './view.ts'
 
+/** The task's account, home and temporary directories lie in this directory. No task id starts with a dot. */
+const ACCOUNT = '.account'
+
+/** The script enters `ACCOUNT`. Its path may be covered later, but this one still leads there. */
+const IN_ACCOUNT = '/proc/self/cwd'
+
 /**
- * Reads the arguments, and covers the hidden paths. The spare descriptor keeps the task's directory reachable while its
- * parent is hidden.
+ * Reads the arguments, and covers the side files of the hidden files. The spare descriptor keeps the task's directory
+ * reachable while its parent is covered.
  *
  * - `$1`: the mount program
  * - `$2`: the task's directory
  * - `$3`: the path at which the task sees that directory
- * - `$4`: the temporary directories to cover, separated by spaces
- * - `$5`: the mount point of a tmpfs for the task's account
- * - `$6`: the options of that tmpfs
+ * - `$4`: the directory with the secrets of all tasks
+ * - `$5`: the options of the tmpfs that covers that directory
+ * - `$6`: the task's further mounts, as lines of fstab(5)
  * - `$7`: the home
  * - `$8`: `UID:GID`
- * - `$9`: the number of hidden paths, which follow it
+ * - `$9`: the number of hidden files, which follow it
  */
-const coverHiddenPaths = (): string => `set -eu
-mount=$1 place=$3 covered=$4 account=$5 options=$6 home=$7 ids=$8 hidden=$9
+const readArguments = (): string => `set -eu
+mount=$1 place=$3 root=$4 options=$5 own=$6 home=$7 ids=$8 hidden=$9
 ${FIND_SPARE}
 eval "exec $spare<"'"$2"'
 shift 9
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 while [ "$hidden" -gt 0 ]; do
-  if [ -d "$1" ]; then
-    "$mount" -n -t tmpfs -o size=64k,mode=0755,nosuid,nodev,noexec tmpfs "$1"
-  else
-    "$mount" -n --bind /dev/null "$1"
-    ${hideSideFiles('/dev/null')}
-  fi
+  ${hideSideFiles('/dev/null')}
   shift
   hidden=$((hidden - 1))
 done`
-
-const PLACE_SECRETS = `[ -d "$place" ] || (umask 022 && mkdir -p "$place")
-"$mount" -n --no-canonicalize --bind "/proc/self/fd/$spare" "$place"
-"$mount" -n -o remount,bind,ro,nosuid,nodev,noexec "$place"`
-
-/** Mounts the tmpfs of the account, and enters it. Its path may be covered later, but `/proc/self/cwd` still leads there. */
-const ENTER_ACCOUNT = 'umask 022 && "$mount" -n -t tmpfs -o "$options" tmpfs "$account" && cd "$account"'
 
 /**
  * Writes copies of `/etc/passwd` and `/etc/group` with entries for the task, and prints the lines of fstab(5) that mount
@@ -64,27 +59,28 @@ const PRINT_ACCOUNT_MOUNTS = `{
 const MOUNT_LISTED = '"$mount" -n --no-canonicalize -a -T mounts'
 
 /**
- * Gives the user `$ids` an account, the directory `$home` and temporary directories, all on one tmpfs. Only the account
- * may fail. The home is mounted last, because its path lies below a temporary directory. Such a directory may be a
- * link, which a newer `mount` follows only with a final slash.
+ * Makes all mounts, of which only those of the account may fail:
+ *
+ * 1. One tmpfs covers the secrets of all tasks, and gets the home and the temporary directories. `mount -a` skips a
+ *    mount that exists already. So the name of this tmpfs must differ from that of a worker that has started this one.
+ * 2. The lines in `$own` cover the hidden paths, and mount the home and the temporary directories.
+ * 3. The account's files are copied only now, because their originals may be hidden.
+ * 4. The secrets come last, because their path may lie below a temporary directory.
  */
-const addAccount = (): string => `(
-  ${ENTER_ACCOUNT} || exit
+const mountOpenView = (): string => `(
+  umask 022
+  "$mount" -n -t tmpfs -o "$options" "task:$root" "$root"
+  install -d -m 700 -o "\${ids%:*}" -g "\${ids#*:}" "$root/${ACCOUNT}/home"
+  cd "$root/${ACCOUNT}"
+  mkdir -p -m 1777 ${TEMPORARY_DIRECTORIES.map((path) => `.${path}`).join(' ')}
+  printf '%s\\n' "$own" >mounts
+  ${MOUNT_LISTED}
   {
     ${PRINT_ACCOUNT_MOUNTS}
   } >mounts 2>/dev/null || :
   ${MOUNT_LISTED} 2>/dev/null || :
-  mkdir -p -m 1777 ${TEMPORARY_DIRECTORIES.map((path) => `.${path}`).join(' ')}
-  mkdir -m 700 home
-  chown "$ids" home
-  for each in $covered; do
-    [ ! -d "$each" ] || "$mount" -n --no-canonicalize --bind "/proc/self/cwd$each" "$each/"
-  done
-  "$mount" -n --no-canonicalize --bind -o ${MADE} /proc/self/cwd/home "$home"
+  "$mount" -n --no-canonicalize --bind -o ro,nosuid,nodev,noexec,${MADE} "/proc/self/fd/$spare" "$place"
 )`
-
-/** This directory exists only in the task's namespace. No task id starts with a dot. */
-const accountIn = (deliveryRoot: string): string => join(deliveryRoot, '.account')
 
 /**
  * Returns the path of a task's home. It is short, because tools put Unix sockets into the home. No part of it begins
@@ -102,13 +98,33 @@ interface Account {
   readonly covered: readonly string[]
 }
 
+/** `mount -a` would skip a cover with the usual name `tmpfs`, if the hidden directory is such a mount itself. */
+function hidingLine({ real, isDirectory }: Location): string {
+  if (isDirectory) return mountLine('hidden', real, 'tmpfs', 'size=64k,mode=0755,nosuid,nodev,noexec')
+  return mountLine('/dev/null', real, 'none', 'bind')
+}
+
+/** A temporary directory gets no mount if the machine lacks it, or if it lies below a directory that is covered. */
+function temporaryLines(covered: readonly string[], hidden: readonly Location[]): readonly string[] {
+  const directories = covered.map((path) => ({ path, ...locate(path) })).filter(({ isDirectory }) => isDirectory)
+  const covers = [...hidden, ...directories].map(({ real }) => real)
+  return directories
+    .filter(({ real }) => !isWithin(dirname(real), covers))
+    .map(({ path, real }) => mountLine(IN_ACCOUNT + path, real, 'none', 'bind'))
+}
+
 export function openView(request: ViewRequest, { user, home, covered }: Account): View {
   const { mount, deliveryRoot, source, place, hide } = request
-  // The secrets come last, because their path may lie below a temporary directory.
-  const steps = [coverHiddenPaths(), addAccount(), PLACE_SECRETS, runAsFirstProcess()]
-  const options = `mode=0755,nosuid,nodev,${MADE},${tmpfsLimits()}`
-  const accountArguments = [accountIn(deliveryRoot), options, home, `${user.uid}:${user.gid}`]
-  const hidden = [deliveryRoot, ...hide]
-  const args = [mount, source, place, covered.join(' '), ...accountArguments, String(hidden.length), ...hidden]
-  return { text: steps.join('\n'), args, mountsProc: false }
+  const hidden = hide.map(locate).filter(({ real }) => !isOfProcess(real))
+  // The home is mounted last, because its path lies below a temporary directory.
+  const homeLine = mountLine(`${IN_ACCOUNT}/home`, home, 'none', `bind,${MADE}`)
+  const own = [...hidden.map(hidingLine), ...temporaryLines(covered, hidden), homeLine].join('\n')
+  const options = `mode=0755,nosuid,nodev,${tmpfsLimits()}`
+  const files = hidden.flatMap(({ real, isDirectory }) => (isDirectory ? [] : [real]))
+  const ids = `${user.uid}:${user.gid}`
+  return {
+    text: [readArguments(), mountOpenView(), runAsFirstProcess()].join('\n'),
+    args: [mount, source, place, deliveryRoot, options, own, home, ids, String(files.length), ...files],
+    mountsProc: false,
+  }
 }
