@@ -3,6 +3,12 @@ const withoutLogins = (text: string): string => text.replaceAll(/(?<=:\/\/)[^/\s
 
 export const log = (message: string): void => console.error(`agent: ${withoutLogins(message)}`)
 
+export function logWarning(warning: Error & { readonly code?: string }): void {
+  // This warning asks the user to delete an evicted identity, which the agent does itself.
+  if (warning.code === 'LEASTWISE_NODE_EVICTED') return
+  log(`warning ${warning.code ?? warning.name}: ${warning.message}`)
+}
+
 function isUnreachable(error: unknown): boolean {
   if (!(error instanceof Error)) return false
   return ('code' in error && error.code === 'MANAGER_UNREACHABLE') || isUnreachable(error.cause)
