@@ -1,4 +1,5 @@
 import { copyArgument, type Rules, readOptions } from '@leastwise/base'
+import { LOST_AND_FOUND } from '@leastwise/log/files/file-names.ts'
 import type { LogContext } from '@leastwise/log/files/log-context.ts'
 import { checkRestored } from '@leastwise/log/files/restore-mark.ts'
 import { SEGMENT_BYTES } from '@leastwise/log/log/file-log.ts'
@@ -113,7 +114,7 @@ export async function repairLog(parts: RepairParts): Promise<RepairReport> {
 
 async function checkEmpty(files: LogFiles): Promise<void> {
   if (!(await files.enter({ create: false }))) return
-  if ((await files.list()).length === 0) return
+  if ((await files.list()).every((name) => name === LOST_AND_FOUND)) return
   throw new RaftLogError('LOG_EXISTS', 'directory for the result is not empty; give a new one')
 }
 

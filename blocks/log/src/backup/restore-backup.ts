@@ -20,7 +20,7 @@ import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/entry.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { SIGNAL, WRAPPER } from '@leastwise/raftlog/port-rules.ts'
 import type { KeyWrapper, LogFiles } from '@leastwise/raftlog/ports.ts'
-import { parseFileName } from '../files/file-names.ts'
+import { LOST_AND_FOUND, parseFileName } from '../files/file-names.ts'
 import { putMark, RESTORE_MARK_NAME, takeMark } from '../files/restore-mark.ts'
 import { createSealedLog, SEALED_LOG_PARTS, type SealedLogParts } from '../log/file-log.ts'
 
@@ -72,7 +72,7 @@ async function prepare(files: LogFiles): Promise<void> {
   const names = await files.list()
   const isOurs = names.includes(RESTORE_MARK_NAME)
   // Ignore the lock files, because this process has already locked the directory.
-  const others = names.filter((name) => !/^LOCK(?:\.|$)/.test(name))
+  const others = names.filter((name) => !/^LOCK(?:\.|$)/.test(name) && name !== LOST_AND_FOUND)
   if (!isOurs && others.length > 0) {
     throw new RaftLogError('LOG_EXISTS', 'the directory to restore into is not empty; give one that is')
   }

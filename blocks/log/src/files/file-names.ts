@@ -4,6 +4,9 @@ const NAME = /^(\d{20})\.(log|snap)$/
 const TEMPORARY = /^\d{20}\.(?:log|snap)\.(?:tmp|next)$/
 const NEXT = '.next'
 
+/** A new volume has this folder, and still counts as empty. */
+export const LOST_AND_FOUND = 'lost+found'
+
 // Specification: names of files
 // - 20 digits `.log`: a segment; the digits are its sequence, from 1
 // - 20 digits `.snap`: a snapshot; the digits are the last index that it covers

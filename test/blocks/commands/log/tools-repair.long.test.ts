@@ -42,6 +42,13 @@ describe('a repair', () => {
     expect(salvage.contents.size).toBe(0)
   })
 
+  it('writes to a new volume, but to no directory with another file', async () => {
+    const disk = await threeSegments()
+    const { target } = await repairOn(disk, undefined, ['lost+found'])
+    expect(await readAll(await openOn(target))).toEqual(lines(1, 9))
+    await expect(repairOn(disk, undefined, ['notes.txt'])).rejects.toThrowCode('LOG_EXISTS')
+  })
+
   it('keeps the entries before a gap in the log, and salvages the entries after the gap', async () => {
     const disk = await threeSegments()
     const before = directoryOf(disk)

@@ -89,9 +89,14 @@ export interface Repaired {
   readonly salvage: CrashDisk
 }
 
-export async function repairOn(disk: CrashDisk, wrapper?: KeyWrapper): Promise<Repaired> {
+export async function repairOn(
+  disk: CrashDisk,
+  wrapper?: KeyWrapper,
+  namesInTarget: readonly string[] = [],
+): Promise<Repaired> {
   const target = crashDisk({ ring: disk.ring() })
   const salvage = crashDisk({ ring: disk.ring() })
+  for (const name of namesInTarget) target.put(name, new Uint8Array(0))
   const report = await repairLog({
     files: disk.files,
     target: target.files,

@@ -362,6 +362,10 @@ describe('restoring a backup', () => {
     strange.put('notes.txt', utf8('mine'))
     await expect(restoreOn(strange, bytes)).rejects.toThrowCode('LOG_EXISTS')
     expect([...strange.contents.keys()]).toEqual(['notes.txt'])
+    const newVolume = crashDisk()
+    newVolume.put('lost+found', new Uint8Array(0))
+    await restoreOn(newVolume, bytes)
+    expect(newVolume.contents.has('lost+found')).toBe(true)
   })
 
   it('never leaves a partial log that opens after a crash at any disk call, and can be repeated', async () => {
