@@ -53,12 +53,17 @@ async function readAnswer(response: IncomingMessage, maxBytes: number): Promise<
   return Buffer.concat(chunks).toString()
 }
 
+const silenceError = (): Error => Object.assign(new Error('the server does not answer'), { code: 'ETIMEDOUT' })
+
 /** Each call shows the node's certificate, and reaches only a server of the same CA. */
 export function createClient(identity: OpenIdentity, url: string, maxAnswerBytes = Infinity): Call {
   return async <Answer>(path: string, body: Body = {}) => {
-    const options = { ...identity.clientOptions(), method: 'POST', signal: AbortSignal.timeout(10_000) }
+    // This limits a silence. A limit on the whole call would end each large answer on a slow link.
+    const options = { ...identity.clientOptions(), method: 'POST', timeout: 10_000 }
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      https.request(new URL(path, url), options, resolve).on('error', reject).end(JSON.stringify(body))
+      const request = https.request(new URL(path, url), options, resolve)
+      request.on('timeout', () => request.destroy(silenceError()))
+      request.on('error', reject).end(JSON.stringify(body))
     })
     if (response.statusCode === 503) {
       response.resume()

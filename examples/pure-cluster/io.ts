@@ -32,11 +32,12 @@ export async function readBody(message: IncomingMessage, maxLength: number): Pro
 }
 
 export async function post(url: string, tls: ConnectionOptions, body: object = {}): Promise<string> {
-  const signal = AbortSignal.timeout(30_000)
-  const sent = request(url, { ...tls, method: 'POST', agent: false, signal })
+  // This limits a silence. A limit on the whole request would end each large response on a slow link.
+  const sent = request(url, { ...tls, method: 'POST', agent: false, timeout: 30_000 })
+  sent.on('timeout', () => sent.destroy(new Error('the server does not answer')))
   // An error after the headers also ends the response, and `readBody` reports it.
   sent.on('error', () => sent.destroy()).end(JSON.stringify(body))
-  const [response] = await once(sent, 'response', { signal })
+  const [response] = await once(sent, 'response')
   const text = await readBody(response, 16 * 1024 * 1024)
   if (response.statusCode === 410) throw new Evicted('the node is evicted or expired')
   if (response.statusCode !== 200) throw new Error(`the server has refused the request: ${text}`)
