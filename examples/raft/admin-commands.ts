@@ -4,7 +4,7 @@ import type { RequestListener } from 'node:http'
 import type { Blocks } from './blocks.ts'
 import { readJson, serveJson } from './http.ts'
 import { type Link, MEMBER } from './link.ts'
-import { evictMember, findMemberId } from './membership.ts'
+import { checkHealth, evictMember, findMemberId } from './membership.ts'
 import type { Raft } from './raft.ts'
 
 /** By their usage, which also says how many arguments each one takes. */
@@ -13,12 +13,13 @@ type Commands = Record<string, (...args: string[]) => Promise<unknown>>
 export function serveAdmin(raft: Raft, link: Link, getBlocks: () => Blocks): RequestListener {
   /** Shows this member's own view, so it also works without a majority. */
   async function listMembers(): Promise<string[]> {
-    const lines = Object.entries(raft.localState().members).map(async ([id, { url, isVoter }]) => {
-      const health = (await link.isReachable(id)) ? 'up' : 'unreachable'
+    const members = structuredClone(raft.localState().members)
+    const healths = await checkHealth(link, Object.keys(members))
+    return Object.entries(members).map(([id, { url, isVoter }], position) => {
+      const health = healths[position]
       if (id === raft.leaderId()) return `${id} ${url} leader ${health}`
       return `${id} ${url} ${isVoter ? 'voter' : 'learner'} ${health}`
     })
-    return await Promise.all(lines)
   }
 
   async function listNodes(): Promise<string[]> {
@@ -73,7 +74,7 @@ export function serveAdmin(raft: Raft, link: Link, getBlocks: () => Blocks): Req
     rotation: showRotation,
     // These two answer with the whole state, which `admin.ts` encrypts.
     state: () => raft.latestState(),
-    'local-state': async () => raft.localState(),
+    'local-state': async () => raft.stateOfWholeLog(),
   }
 
   return serveJson(async (request) => {

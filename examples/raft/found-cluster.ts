@@ -1,10 +1,9 @@
 // Creates a cluster of one member: with a new CA, or from a backup.
 
-import { existsSync, readdirSync } from 'node:fs'
 import { type OpenCa, openIdentity, systemRandom } from 'leastwise/identity/node'
 import { createId } from 'leastwise/tokens'
 import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
-import { checkIsNoMember, LOG_DIRECTORY, MEMBER_DIRECTORY, writeMemberFile } from './directory.ts'
+import { checkIsNoMember, hasFiles, LOG_DIRECTORY, MEMBER_DIRECTORY, writeMemberFile } from './directory.ts'
 import { MEMBER } from './link.ts'
 import { DIRECTORY, readBackupKey, readLifetimeMs, readUnlockKey } from './settings.ts'
 import { emptyState, type State } from './state.ts'
@@ -35,8 +34,7 @@ export async function restoreCluster(url: string, backup: string, evictedIds: st
 
 function checkIsEmpty(): void {
   checkIsNoMember()
-  const hasFiles = existsSync(DIRECTORY) && readdirSync(DIRECTORY).length > 0
-  if (hasFiles) throw new Error(`${DIRECTORY} is not empty`)
+  if (hasFiles(DIRECTORY)) throw new Error(`${DIRECTORY} is not empty`)
 }
 
 /** A token that was used or revoked after the backup would otherwise work again. */

@@ -9,7 +9,7 @@ import { MEMBER } from './link.ts'
 import type { JoinRequest } from './membership.ts'
 import { DIRECTORY, readUnlockKey } from './settings.ts'
 
-const REQUEST_LIMIT_MS = 30_000
+const SILENCE_LIMIT_MS = 30_000
 
 /** `memberUrl` is the address of any running member. Resolves with the id of the new member. */
 export async function joinCluster(url: string, memberUrl: string, token: string): Promise<string> {
@@ -17,8 +17,9 @@ export async function joinCluster(url: string, memberUrl: string, token: string)
   const unlockKey = await readUnlockKey()
 
   function post(path: string, { agent }: RequestOptions, body?: JoinRequest): Promise<string> {
-    const signal = AbortSignal.timeout(REQUEST_LIMIT_MS)
-    return exchange(request(memberUrl + path, { agent, method: 'POST', signal }), body)
+    const outgoing = request(memberUrl + path, { agent, method: 'POST', timeout: SILENCE_LIMIT_MS })
+    outgoing.on('timeout', () => outgoing.destroy(new Error(`${memberUrl} does not answer`)))
+    return exchange(outgoing, body)
   }
 
   const identity = await openIdentity({

@@ -1,11 +1,14 @@
 // Changes who is a member, and who leads.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { OpenCa } from 'leastwise/identity/node'
 import type { Blocks } from './blocks.ts'
 import { type Link, MEMBER } from './link.ts'
 import type { Raft } from './raft.ts'
 import { readOrigin } from './settings.ts'
 import { type State, votersOf } from './state.ts'
+
+const CATCH_UP_MS = 1000
 
 export interface JoinRequest {
   csr: string
@@ -35,8 +38,25 @@ export function findMemberId({ members, removed }: State, nodeId: string): strin
 }
 
 async function findReachable(link: Link, nodeIds: string[]): Promise<string[]> {
-  const answers = await Promise.all(nodeIds.map(link.isReachable))
-  return nodeIds.filter((_, position) => answers[position])
+  const indexes = await Promise.all(nodeIds.map(link.ping))
+  return nodeIds.filter((_, position) => indexes[position] !== null)
+}
+
+/** A member is behind if it still lacks a change one second after one of these members has applied that change. */
+export async function checkHealth(link: Link, nodeIds: string[]): Promise<('up' | 'behind' | 'unreachable')[]> {
+  let indexes = await Promise.all(nodeIds.map(link.ping))
+  const newestIndex = Math.max(...indexes.map((index) => index ?? 0))
+  const isBehind = (index: number | null): boolean => index !== null && index < newestIndex
+  if (indexes.some(isBehind)) {
+    await sleep(CATCH_UP_MS)
+    indexes = await Promise.all(
+      indexes.map((index, position) => (isBehind(index) ? link.ping(nodeIds[position]) : index)),
+    )
+  }
+  return indexes.map((index) => {
+    if (index === null) return 'unreachable'
+    return isBehind(index) ? 'behind' : 'up'
+  })
 }
 
 /** Removes another member from Raft for good, and evicts both of its nodes. If the call fails, repeat it. */

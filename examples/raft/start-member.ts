@@ -5,11 +5,10 @@ import { chmod, rm } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { BlockEvent } from 'leastwise/identity/node'
-import { openRaftStorage } from 'leastwise/raftlog/node'
 import { serveAdmin } from './admin-commands.ts'
 import { type Blocks, openBlocks } from './blocks.ts'
 import { waitForMajority } from './calls.ts'
-import { LOG_DIRECTORY, MEMBER_DIRECTORY, readMemberFile, SERVER_DIRECTORY } from './directory.ts'
+import { MEMBER_DIRECTORY, openMemberLog, readMemberFile, SERVER_DIRECTORY } from './directory.ts'
 import { describeError } from './http.ts'
 import { createLink } from './link.ts'
 import { openMemberIdentity } from './member-identity.ts'
@@ -40,7 +39,7 @@ export async function startMember({ onEvent, onRemoved }: MemberOptions) {
   }
 
   // These parts need no other member. The storage also keeps a second process out of the directory.
-  const storage = await openRaftStorage({ directory: LOG_DIRECTORY, unlockKey })
+  const storage = await openMemberLog(unlockKey)
   const [currentKey] = [unlockKey].flat()
   const raft = await openRaft({ nodeId, storage, unlockKey: currentKey, onRemoved })
   const identity = await openMemberIdentity({
@@ -60,9 +59,12 @@ export async function startMember({ onEvent, onRemoved }: MemberOptions) {
   // These parts need a majority.
   const { clusterId } = identity
   blocks = await openBlocks({ raft, clusterId, directory: SERVER_DIRECTORY, unlockKey, onEvent })
-  const { tokens, secrets, identity: server, close: closeBlocks } = blocks
+  const { ca, tokens, secrets, identity: server, close: closeBlocks } = blocks
   const recorded = raft.localState().members[nodeId]
   if (recorded?.serverId !== server.nodeId) {
+    // This member has lost its previous second node, which the member's eviction would no longer include.
+    const lostId = recorded?.serverId
+    if (lostId !== undefined) await waitForMajority(() => ca.evict(lostId))
     await waitForMajority(() => raft.run({ type: 'set-server', nodeId, serverId: server.nodeId }))
   }
   const workerServer = server.serveHttps({ tokens, secrets })

@@ -1,6 +1,6 @@
 // `test/peers/examples/raft-*.test.ts` have the longer runs: killed leaders, partitions, expiries, and the README.
 import { randomBytes } from 'node:crypto'
-import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openRaftStorage } from 'leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
@@ -17,6 +17,7 @@ import {
   startWorker,
 } from '../support/raft-cluster.ts'
 import { joinWorker } from '../support/raft-joins.ts'
+import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 
 interface State {
@@ -153,6 +154,80 @@ describe('examples/raft', { ...requires('POSIX', 'tmpfs'), timeout: 300_000 }, (
     const added = await cluster.add('added')
     expect(await added.secretNames()).toEqual(['db', 'later'])
     expect(await added.ask('evicted')).toContain(stolenId)
+  })
+
+  it('restores a downloaded backup without changing it, and takes new volumes as empty', async () => {
+    const cluster = createCluster()
+    const [backup, temporary] = [join(cluster.root, 'backup'), tempDir()]
+    for (const volume of ['data/a', 'data/b/log', 'backup'])
+      mkdirSync(join(cluster.root, volume, 'lost+found'), { recursive: true })
+    const first = await cluster.add('a')
+    await first.put('db')
+    await first.run(['create-key', 'backup.key'])
+    await first.run(['admin', 'backup', 'backup'])
+    await first.kill()
+
+    for (const name of readdirSync(backup, { recursive: true, encoding: 'utf8' })) chmodSync(join(backup, name), 0o755)
+    const filesBefore = filesBelow(backup)
+    const restored = await cluster.machine('b')
+    await expect(restored.run(['setup', 'restore', restored.url, 'data/b'])).rejects.toThrow(/is not a backup/)
+    await restored.run(['setup', 'restore', restored.url, 'backup'], { TMPDIR: temporary })
+    expect(filesBelow(backup)).toEqual(filesBefore)
+    expect(readdirSync(temporary)).toEqual([])
+    await restored.start()
+    expect(await restored.secretNames()).toEqual(['db'])
+
+    const third = await cluster.machine('c')
+    mkdirSync(third.directory)
+    writeFileSync(join(third.directory, 'notes.txt'), 'mine')
+    await expect(third.run(['setup', 'found', third.url])).rejects.toThrow(/is not empty/)
+  })
+
+  it('never starts a member on an emptied or a new log, and starts it when its log is back', async () => {
+    const only = await createCluster().add('a')
+    await only.put('db')
+    await only.kill()
+    const [log, keptLog] = [join(only.directory, 'log'), join(only.directory, 'kept')]
+    renameSync(log, keptLog)
+
+    mkdirSync(join(log, 'lost+found'), { recursive: true })
+    await expect(only.start()).rejects.toThrow(/has lost its log/)
+    expect(readdirSync(log)).toEqual(['lost+found'])
+    await (await openRaftStorage({ directory: log, unlockKey: readKey(only) })).close()
+    await expect(only.start()).rejects.toThrow(/has lost its log/)
+
+    rmSync(log, { recursive: true })
+    renameSync(keptLog, log)
+    await only.start()
+    expect(await only.secretNames()).toEqual(['db'])
+  })
+
+  it('backs up a confirmed change of a survivor that has not stored its commit index', async () => {
+    const cluster = createCluster()
+    const [first, second] = [await cluster.add('a'), await cluster.add('b')]
+    await first.run(['create-key', 'backup.key'])
+    await first.put('last')
+    await Promise.all([first.kill(), second.kill()])
+
+    const waiting = second.start().catch(() => 'never ready')
+    await until('the socket', async () => await second.ask('members').catch(() => null))
+    await second.run(['admin', 'backup-local', 'survivor'])
+    await second.kill()
+    expect(await waiting).toBe('never ready')
+    const restored = await cluster.machine('c')
+    await restored.run(['setup', 'restore', restored.url, 'survivor'])
+    await restored.start()
+    expect(await restored.secretNames()).toEqual(['last'])
+  })
+
+  it('evicts the second node that a member has lost', async () => {
+    const only = await createCluster().add('a')
+    const lostId = (await only.ask('nodes')).map(firstWord).find((nodeId) => nodeId !== only.nodeId)
+    await only.kill()
+    rmSync(join(only.directory, 'server'), { recursive: true })
+    await only.start()
+    expect(await only.ask('evicted')).toEqual([lostId])
+    expect(await only.ask('nodes')).toHaveLength(2)
   })
 
   it('refuses mistakes of its operator', async () => {

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { generateUnlockKey } from 'leastwise/tokens/node'
 import { afterAll, beforeAll, expect, onTestFailed, onTestFinished } from 'vitest'
 import { freePort } from '../peers/support/free-port.ts'
@@ -42,6 +43,8 @@ export interface Member {
   readonly secretNames: () => Promise<readonly string[]>
   /** While it is cut off, the member runs on, and hears no other member. */
   readonly cutOff: (isCutOff: boolean) => void
+  /** Slows down what each connection brings to this member. The link buffers all the rest. 0 stops it in silence. */
+  readonly limitRate: (bytesPerSecond: number) => void
 }
 
 export interface Cluster {
@@ -89,12 +92,24 @@ function startRun(cwd: string, [program, ...args]: readonly string[], settings: 
 }
 
 /** The other members reach a member only through this relay. */
-async function startRelay(port: number): Promise<Pick<Member, 'cutOff' | 'url'>> {
+async function startRelay(port: number): Promise<Pick<Member, 'cutOff' | 'limitRate' | 'url'>> {
   const sockets = new Set<Socket>()
   let isCutOff = false
-  const forward = (from: Socket, to: Socket): void => {
+  let bytesPerSecond = Infinity
+  const pipeAtRate = (from: Socket, to: Socket): void => {
+    let passed = Promise.resolve()
+    const pass = async (chunk: Buffer): Promise<void> => {
+      if (bytesPerSecond < Infinity && !to.destroyed) await sleep((1000 * chunk.length) / bytesPerSecond)
+      to.write(chunk)
+    }
+    from.on('data', (chunk: Buffer) => {
+      if (bytesPerSecond === 0) from.removeAllListeners('data')
+      else passed = passed.then(async () => await pass(chunk))
+    })
+  }
+  const watch = (from: Socket, to: Socket): void => {
     sockets.add(from)
-    from.on('error', () => null).pipe(to)
+    from.on('error', () => null)
     from.on('close', () => {
       sockets.delete(from)
       to.destroy()
@@ -103,13 +118,16 @@ async function startRelay(port: number): Promise<Pick<Member, 'cutOff' | 'url'>>
   const relay = createServer({ noDelay: true }, (client) => {
     if (isCutOff) return void client.destroy()
     const upstream = connect({ port, host: '127.0.0.1', noDelay: true })
-    forward(client, upstream)
-    forward(upstream, client)
+    watch(client, upstream)
+    watch(upstream, client)
+    pipeAtRate(client, upstream)
+    upstream.pipe(client)
   })
   await once(relay.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void relay.close())
   return {
     url: `https://127.0.0.1:${(relay.address() as AddressInfo).port}`,
+    limitRate: (value) => (bytesPerSecond = value),
     cutOff: (value) => {
       isCutOff = value
       for (const socket of sockets) socket.destroy()

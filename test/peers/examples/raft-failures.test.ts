@@ -83,6 +83,37 @@ it.each(['paused', 'cut'])('gives no stale answer at a leader that is %s, which 
   expect(await untilResolved('a read', leader.secretNames)).toEqual(['newer'])
 })
 
+it('brings a voter up to date over a slow link, and shows it as behind until then', LONG, async () => {
+  const cluster = await startCluster()
+  const [leader, follower] = await cluster.byRole()
+  const lineOfFollower = async (member: Member): Promise<string | undefined> =>
+    (await member.ask('members')).find((line) => line.startsWith(follower.nodeId))
+  await leader.put('large', randomBytes(250_000).toString('hex'))
+  await leader.put('small')
+  await follower.kill()
+  await leader.ask('remove', 'small')
+  await watchFor(2000)
+
+  // The removal has compacted the log. The whole state has 900 KB, and needs twice the limit on a silence.
+  follower.limitRate(40_000)
+  const started = follower.start()
+  await expect.poll(async () => await lineOfFollower(leader), { timeout: 60_000 }).toMatch(/voter behind$/)
+  expect(await lineOfFollower(follower)).toMatch(/voter behind$/)
+  await started
+  expect(await follower.secretNames()).toEqual(['large'])
+  await expect.poll(async () => await lineOfFollower(leader), { timeout: 60_000 }).toMatch(/voter up$/)
+})
+
+it('reaches a member again whose connections have died in silence', LONG, async () => {
+  const cluster = await startCluster()
+  const [leader, follower] = await cluster.byRole()
+  follower.limitRate(0)
+  await leader.put('meanwhile')
+  await watchFor(5000)
+  follower.limitRate(Infinity)
+  expect(await untilResolved('a read', follower.secretNames)).toEqual(['meanwhile'])
+})
+
 it('evicts and replaces its leader, and a member that is down', LONG, async () => {
   const cluster = await startCluster()
   const [leader, stays, other] = await cluster.byRole()
