@@ -14,6 +14,7 @@ import {
   openRecord,
   sealRecord,
   VERSION,
+  wipe,
 } from './encrypt-record.ts'
 
 // Specification: envelope
@@ -45,7 +46,7 @@ export async function unwrapKeys(context: EnvelopeContext, stored: Uint8Array, w
     deks.fill(0)
     return [newest, ...older]
   } catch (cause) {
-    dek.fill(0)
+    wipe([newest])
     throw malformedKeys({ cause })
   }
 }

@@ -1,6 +1,6 @@
 import { nodeCipherSuite } from 'leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
-import { freeMemory } from '../../../../packages/raftlog/src/node/cipher-suite.ts'
+import { freeMemory } from '../../../../packages/base/src/node/free-memory.ts'
 
 const LARGE = 256 * 1024
 const nonce = new Uint8Array(12)
