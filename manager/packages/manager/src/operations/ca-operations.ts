@@ -4,7 +4,6 @@ import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts
 import { formatSpiffeBundle } from '@leastwise/identity/federation/bundle.ts'
 import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { createCrl } from '@leastwise/membership/eviction/crl.ts'
-import { evictionsIn } from '@leastwise/membership/eviction/eviction-book.ts'
 import { trustBundleOf } from '@leastwise/membership/rotation/bundles.ts'
 import { trustDigestOf } from '@leastwise/tokens/trust-digest.ts'
 import { openCurrentIssuer } from '../ca/root/local-issuer.ts'
@@ -109,7 +108,7 @@ export function createCaHandlers(context: OperationContext): readonly OperationH
       // eviction between them.
       const number = Math.max(thisUpdate, (lastCrlNumbers.get(context.engine) ?? 0) + 1)
       lastCrlNumbers.set(context.engine, number)
-      const crl = await createCrl(authority, evictionsIn(state.evictions), { number, thisUpdate, nextUpdate })
+      const crl = await createCrl(authority, state.evictions, { number, thisUpdate, nextUpdate })
       return { pem: crl.pem, number, entries: crl.entries, nextUpdate }
     }),
   ]
