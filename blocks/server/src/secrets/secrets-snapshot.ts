@@ -1,58 +1,62 @@
 // Encodes the whole state of `openSecrets`. The removal of a secret writes such a snapshot, to erase the value from the
-// storage. To keep that fast, the JSON of each unchanged secret and grant is cached.
+// storage. To keep that fast, the JSON of the unchanged secrets and grants is cached.
 
-import {
-  type CataloguedSecret,
-  eventOfTask,
-  eventsOfSecret,
-  type GrantedTask,
-  partsOf,
-} from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import type { EntryGroup } from '@leastwise/base/immutable-map.ts'
+import { eventOfTask, eventsOfSecret, partsOf } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import { type SecretsState, type StoredEvent, toStoredEvent } from './secrets-state.ts'
 
 const UTF8 = /* @__PURE__ */ new TextEncoder()
-const PIECE_BYTES = 64 * 1024
+/** An item of this size is also cached alone, so that a change in its group does not encode it again. */
+const LARGE_ITEM_BYTES = 16 * 1024
 
 /**
- * The JSON of each item's events, with a comma before each event. A change replaces the frozen item by a new one, so
+ * The JSON of each group of a map, and of each large item. A change replaces the item and its group by new objects, so
  * no snapshot can find a former value here. A string would show the value in a heap snapshot, and a `Buffer` would put
  * it into Node's shared pool.
  */
-const jsonCache = new WeakMap<CataloguedSecret | GrantedTask, Uint8Array>()
+const jsonByGroup = new WeakMap<object, readonly Uint8Array[]>()
+const jsonByLargeItem = new WeakMap<object, Uint8Array>()
 
-function cachedJsonOf(item: CataloguedSecret | GrantedTask, listEvents: () => readonly StoredEvent[]): Uint8Array {
-  let json = jsonCache.get(item)
-  if (json === undefined) {
-    const texts = listEvents().map((event) => `,${JSON.stringify(event)}`)
-    json = UTF8.encode(texts.join(''))
-    jsonCache.set(item, json)
+type ListEvents<Item> = (item: Item) => readonly StoredEvent[]
+
+/** Yields the JSON of each large item at once, so that the event loop can run in between. The small items are joined. */
+function* encodeGroup<Item extends object>(
+  { values }: EntryGroup<Item>,
+  listEvents: ListEvents<Item>,
+): Generator<Uint8Array, void, void> {
+  const smallTexts: string[] = []
+  for (const item of values) {
+    if (!jsonByLargeItem.has(item)) {
+      const text = JSON.stringify(listEvents(item)).slice('['.length, -']'.length)
+      if (text.length < LARGE_ITEM_BYTES) smallTexts.push(text)
+      else jsonByLargeItem.set(item, UTF8.encode(text))
+    }
+    const largeJson = jsonByLargeItem.get(item)
+    if (largeJson !== undefined) yield largeJson
   }
-  return json
+  if (smallTexts.length > 0) yield UTF8.encode(smallTexts.join(','))
 }
 
-/** The secrets come first, because the grants refer to them. */
-function* jsonOfItems({ catalogue, grantIds }: SecretsState): Generator<Uint8Array, void, void> {
-  const parts = partsOf(catalogue)
-  for (const [, secret] of parts.secrets.entries())
-    yield cachedJsonOf(secret, () => eventsOfSecret(parts, secret).map((event) => toStoredEvent(event)))
-  for (const [taskId, task] of parts.tasks.entries())
-    yield cachedJsonOf(task, () => [toStoredEvent(eventOfTask(task), grantIds.get(taskId))])
+function* jsonOfGroups<Item extends object>(
+  groups: Iterable<EntryGroup<Item>>,
+  listEvents: ListEvents<Item>,
+): Generator<Uint8Array, void, void> {
+  for (const group of groups) {
+    const pieces: Uint8Array[] = []
+    for (const json of jsonByGroup.get(group) ?? encodeGroup(group, listEvents)) {
+      pieces.push(json)
+      yield json
+    }
+    if (!jsonByGroup.has(group)) jsonByGroup.set(group, pieces)
+  }
 }
-
-/** Drops the first comma. The result must be a copy, because it is encrypted in place. */
-const joinJson = (batch: readonly Uint8Array[]): Buffer => Buffer.concat(batch).subarray(1)
 
 /** Yields the events of a snapshot in pieces. Each piece has the JSON of whole events, with commas between them. */
-export function* snapshotOfSecrets(state: SecretsState): Generator<Buffer, void, void> {
-  let batch: Uint8Array[] = []
-  let batchBytes = 0
-  for (const json of jsonOfItems(state)) {
-    batch.push(json)
-    batchBytes += json.length
-    if (batchBytes < PIECE_BYTES) continue
-    yield joinJson(batch)
-    batch = []
-    batchBytes = 0
-  }
-  if (batch.length > 0) yield joinJson(batch)
+export function* snapshotOfSecrets({ catalogue, grantIds }: SecretsState): Generator<Uint8Array, void, void> {
+  const parts = partsOf(catalogue)
+  // The secrets come first, because the grants refer to them.
+  yield* jsonOfGroups(parts.secrets.groups(), (secret) =>
+    eventsOfSecret(parts, secret).map((event) => toStoredEvent(event)),
+  )
+  yield* jsonOfGroups(parts.tasks.groups(), (task) => [toStoredEvent(eventOfTask(task), grantIds.get(task.id))])
 }

@@ -25,7 +25,7 @@ export async function sideInDirectory(block: Block): Promise<Side> {
     await syncDirectory(dirname(path))
     return await readIfPresent(block, path)
   })
-  const write = async (pieces: readonly Buffer[]): Promise<void> =>
+  const write = async (pieces: Iterable<Buffer>): Promise<void> =>
     await block.inTurn(async () => {
       await rm(temporary, { force: true })
       await replaceAtomically(path, temporary, pieces)
@@ -48,7 +48,8 @@ export async function sideInDirectory(block: Block): Promise<Side> {
     mark: async (marker) => await write([encodeMarker(block.name, marker), bytes ?? Buffer.of()]),
     fill: async (events) => {
       const header = await createHeader(block, block.wrapper(), NEWEST_VERSIONS[block.name])
-      await write(await encodeStateFile(header, events))
+      const { pieces } = await encodeStateFile(header, events)
+      await write(pieces)
     },
   }
 }

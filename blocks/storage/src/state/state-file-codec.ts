@@ -3,11 +3,13 @@
 
 import { randomBytes } from 'node:crypto'
 import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
+import { freeMemory } from '@leastwise/base/node/free-memory.ts'
 import { inSlices, offsetsIn } from '@leastwise/base/node/in-slices.ts'
 import type { KeyWrapper } from '@leastwise/base/ports.ts'
 import { CONVERTED_OR_DAMAGED } from '@leastwise/base/text/typed-text.ts'
-import { BOX_KEY_BYTES, openInSlices, sealBox, sealList } from '../block/aes-box.ts'
+import { BOX_KEY_BYTES, openInSlices, sealBox } from '../block/aes-box.ts'
 import type { Block } from '../block/open-block.ts'
+import { sealList } from '../block/seal-list.ts'
 import { MARKER_PROBLEMS, markerIn } from './move-marker.ts'
 import { parseRecord } from './parse-record.ts'
 
@@ -23,18 +25,21 @@ import { parseRecord } from './parse-record.ts'
 // - each further line: a JSON list of events in a box under the file key, in base64. The associated data is the first
 //   line, a space, and the number of the record from 0. Record 0 holds the whole state
 // - box: a nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
-// - `close` replaces a file that has several records by one with only record 0
+// - nonce: A reader takes any. A writer takes the first 12 bytes of SHA-256 (32 random bytes ‖ associated data ‖ LF ‖
+//   content). For the whole state, the file key stands in place of the content, and that hash is a secret seed. The
+//   nonce is then cut from SHA-256 (seed ‖ the GMAC of each 72 KiB of the content). Each GMAC has the seed as its key,
+//   and a nonce of zeros
+// - closed file: `close` replaces a file that has several records by one with only record 0
 // - line end: LF. An incomplete last line is an interrupted write, and is ignored
 
 /** For each block, the version of the format that this release writes. It reads no higher one. */
 export const NEWEST_VERSIONS = { ca: 2, identity: 1, journal: 1, secrets: 1, tokens: 1 } as const
 const HEADER = /^leastwise-([a-z]+) ([1-9][0-9]*) (.*)$/
 const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/
-/**
- * A long line is encoded and decoded in pieces of this length. It is a multiple of 3 and of 4, so that only the last
- * piece has padding.
- */
+/** A long line is decoded in pieces of this length. It is a multiple of 4, so that only the last piece has padding. */
 const BASE64_STEP = 3 * 32 * 1024
+/** A long line is written in pieces of at most this length. Each write costs a trip to the thread pool. */
+const WRITE_BYTES = 512 * 1024
 
 /** The first line of a state file, and the key that it holds. */
 export interface FileHeader {
@@ -66,19 +71,43 @@ export async function createHeader(block: Block, wrapper: KeyWrapper | null, ver
 export const encodeRecord = ({ line, key }: FileHeader, number: number, json: string): string =>
   `${sealBox(key, Buffer.from(json), `${line} ${number}`).toString('base64')}\n`
 
-/** Returns the pieces of a state file whose only record has these events. */
-export async function encodeStateFile({ line, key }: FileHeader, events: readonly unknown[]): Promise<Buffer[]> {
+/** A state file that is encoded while it is written. */
+export interface EncodedStateFile {
+  readonly bytes: number
+  /** It can be read once, and each piece is valid only until the next one. */
+  readonly pieces: Iterable<Buffer>
+}
+
+/** Returns a state file whose only record has these events. */
+export async function encodeStateFile(
+  { line, key }: FileHeader,
+  events: readonly unknown[],
+): Promise<EncodedStateFile> {
   // The record is only the list, with no text before or after it.
-  const box = Buffer.concat(await sealList(key, ['', events, ''], `${line} 0`))
-  const pieces: Buffer[] = []
-  await inSlices(offsetsIn(box, BASE64_STEP), (start) => {
-    const head = start === 0 ? `${line}\n` : ''
-    const end = start + BASE64_STEP
-    const base64 = box.toString('base64', start, end)
-    const lineEnd = end < box.length ? '' : '\n'
-    pieces.push(Buffer.from(`${head}${base64}${lineEnd}`, 'latin1'))
-  })
-  return pieces
+  const box = await sealList(key, ['', events, ''], `${line} 0`)
+  const bytes = `${line}\n\n`.length + 4 * Math.ceil(box.bytes / 3)
+
+  function* texts(): Generator<string, void, void> {
+    yield `${line}\n`
+    for (const piece of box.pieces) yield piece.toBase64()
+    yield '\n'
+  }
+  return { bytes, pieces: inWrites(texts(), Math.min(bytes, WRITE_BYTES)) }
+}
+
+/** Joins ASCII texts in one buffer of `bufferBytes`, and yields it whenever it is full. No text may be longer. */
+function* inWrites(texts: Iterable<string>, bufferBytes: number): Generator<Buffer, void, void> {
+  const buffer = Buffer.allocUnsafeSlow(bufferBytes)
+  let filled = 0
+  for (const text of texts) {
+    if (filled + text.length > buffer.length) {
+      yield buffer.subarray(0, filled)
+      filled = 0
+    }
+    filled += buffer.write(text, filled, 'latin1')
+  }
+  yield buffer.subarray(0, filled)
+  freeMemory(buffer)
 }
 
 /** Decodes in pieces, because a snapshot may be longer than the longest string. Returns null for any other text. */

@@ -82,7 +82,7 @@ async function replaceFile<State, Event>(
 ): Promise<void> {
   const { block } = file
   const header = await createHeader(block, wrapper, NEWEST_VERSIONS[block.name])
-  const pieces = await encodeStateFile(header, events)
+  const { bytes, pieces } = await encodeStateFile(header, events)
   const temporaryPath = block.pathOf('state.tmp')
   await rm(temporaryPath, { force: true })
   const steps = systemFileSteps()
@@ -94,7 +94,6 @@ async function replaceFile<State, Event>(
     block.stateFile.mayBeUnflushed = true
   }
   await replaceAtomically(file.path, temporaryPath, pieces, { ...steps, rename })
-  const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
   file.end = endAfter(header, 1, bytes, bytes)
   file.isInDoubt = false
   block.stateFile.mayBeUnflushed = false

@@ -3,8 +3,8 @@
 
 import type { KeyWrapper } from '@leastwise/base/ports.ts'
 
-/** The JSON of one or more events, with commas between them. It is encrypted in place, so never give cached bytes. */
-type EncodedEvents = Buffer
+/** The JSON of one or more events, with commas between them. It is only read, so it may come from a cache. */
+type EncodedEvents = Uint8Array
 export type SnapshotItem<Event> = EncodedEvents | Event
 
 /** The functions that compute a {@link BlockState} from its events. The events must be JSON values. */

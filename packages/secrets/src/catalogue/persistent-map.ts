@@ -1,8 +1,10 @@
 import {
   checkStringOrNumber,
   diffMaps,
+  type EntryGroup,
   emptyImmutableMap,
   entriesOfMap,
+  groupsOfMap,
   type ImmutableMap,
   lookUpEntry,
   withEntry,
@@ -52,5 +54,9 @@ export class PersistentMap<V> {
 
   entries(): Generator<readonly [key: string, value: V], void, void> {
     return entriesOfMap(this.#map)
+  }
+
+  groups(): Generator<EntryGroup<V>, void, void> {
+    return groupsOfMap(this.#map)
   }
 }

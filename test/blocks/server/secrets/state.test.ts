@@ -10,7 +10,10 @@ import {
   type StoredEvent,
 } from '../../../../blocks/server/src/secrets/secrets-state.ts'
 
-const eventsOf = (state: SecretsState) => JSON.parse(`[${[...snapshotOfSecrets(state)].join()}]`) as StoredEvent[]
+function eventsOf(state: SecretsState): StoredEvent[] {
+  const texts = Array.from(snapshotOfSecrets(state), (piece) => Buffer.from(piece).toString())
+  return JSON.parse(`[${texts.join()}]`) as StoredEvent[]
+}
 
 it('the state of openSecrets counts its current values, and refuses more than 64 MiB', () => {
   const create = { type: 'create', id: 'a', name: 'a', value: new Uint8Array(5), labels: {}, now: 1 } as const
@@ -26,11 +29,10 @@ it('the state of openSecrets counts its current values, and refuses more than 64
   expect(() => decideSecrets(withRoomFor(4), [create])).toThrowCode('STATE_TOO_LARGE')
 })
 
-it('a snapshot has the current value, also after an earlier one was encrypted in place', () => {
+it('a snapshot has the current value, also after an earlier one has filled the cache', () => {
   const create = { type: 'create', id: 'a', name: 'a', value: Buffer.from('former'), labels: {}, now: 1 } as const
   const update = { type: 'update', id: 'a', value: Buffer.from('latest'), keep: 0, now: 2 } as const
   const before = decideSecrets(INITIAL_SECRETS, [create]).reduce(evolveSecrets, INITIAL_SECRETS)
-  for (const piece of snapshotOfSecrets(before)) piece.fill(0)
   expect(JSON.stringify(eventsOf(before))).toContain(btoa('former'))
 
   const text = JSON.stringify(eventsOf(decideSecrets(before, [update]).reduce(evolveSecrets, before)))
@@ -49,11 +51,26 @@ it('a snapshot of several pieces has the current secrets, zones and grants, and 
   }
   for (const id of ['a', 'b', 'c'])
     apply(decideSecrets(state, [{ type: 'create', id, name: id, value: Buffer.alloc(30_000, id), labels: {}, now: 1 }]))
-  expect([...snapshotOfSecrets(state)]).toHaveLength(2)
+  expect([...snapshotOfSecrets(state)]).toHaveLength(3)
   const grant = { type: 'grant', taskId: 'job', nodeId: 'n', references: [] } as const
   apply(decideSecrets(state, [grant]))
   apply(decideSecrets(state, [{ type: 'release', taskId: 'job' }, grant]))
   apply(decideZones(state, 'a', ['pay']))
   apply(decideSecrets(state, [{ type: 'remove', id: 'b' }]))
   expect(JSON.stringify(eventsOf(state))).not.toContain(btoa('bbbbbb'))
+})
+
+it('a snapshot after a removal encodes only the small secrets beside the removed one again', () => {
+  const ids = Array.from({ length: 300 }, (_, at) => `s${at}`)
+  const valueOf = (id: string): Buffer => Buffer.alloc(id.endsWith('0') ? 20_000 : 30, `${id} `)
+  const creations = ids.map((id) => ({ type: 'create', id, name: id, value: valueOf(id), labels: {}, now: 1 }) as const)
+  let state = decideSecrets(INITIAL_SECRETS, creations).reduce(evolveSecrets, INITIAL_SECRETS)
+  for (const id of ids.slice(0, 20)) {
+    const formerPieces = new Set(snapshotOfSecrets(state))
+    state = decideSecrets(state, [{ type: 'remove', id }]).reduce(evolveSecrets, state)
+    expect(new Set(snapshotOfSecrets(state)).difference(formerPieces).size).toBeLessThanOrEqual(1)
+    expect(JSON.stringify(eventsOf(state))).not.toContain(valueOf(id).subarray(0, 30).toBase64())
+  }
+  const reopened = eventsOf(state).reduce(evolveSecrets, INITIAL_SECRETS)
+  expect(listSecrets(reopened.catalogue)).toHaveLength(280)
 })

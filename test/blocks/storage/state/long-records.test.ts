@@ -3,8 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import * as fc from 'fast-check'
 import { IdentityError } from 'leastwise/identity'
 import { expect, it, vi } from 'vitest'
-import { openBox, openInSlices, sealBox, sealList } from '../../../../blocks/storage/src/block/aes-box.ts'
+import { openBox, openInSlices, sealBox } from '../../../../blocks/storage/src/block/aes-box.ts'
 import { openBlock } from '../../../../blocks/storage/src/block/open-block.ts'
+import { joinBox, sealList } from '../../../../blocks/storage/src/block/seal-list.ts'
 import { parseRecord } from '../../../../blocks/storage/src/state/parse-record.ts'
 import { inPartsOnceTooLarge } from '../../../../blocks/storage/src/state/part-format.ts'
 import { storeInParts } from '../../../../blocks/storage/src/state/record-parts.ts'
@@ -59,9 +60,32 @@ it('a line of a state file is damaged if it has text that a decoder of base64 wo
 it('a snapshot takes items that are JSON already, at any place', async () => {
   const key = randomBytes(32)
   const items = [Buffer.from('1,2'), 'three', Buffer.from('4'), Buffer.from('5')]
-  const box = Buffer.concat(await sealList(key, ['<', items, '>'], ''))
+  const box = await joinBox('', await sealList(key, ['<', items, '>'], ''))
   expect(String(openBox(key, box, ''))).toBe('<[1,2,"three",4,5]>')
+  expect(items.map(String)).toEqual(['1,2', 'three', '4', '5'])
 })
+
+it.each([1, 2, 8])(
+  'a snapshot that ends near the end of its piece %i opens, and takes further records',
+  async (pieces) => {
+    const directory = tempDir()
+    for (let offset = -3; offset <= 3; offset += 1) {
+      const value = 'x'.repeat(pieces * 72 * 1024 - '[["a",""]]'.length + offset)
+      const table = await openTable({ directory })
+      await table.rewrite(() => [
+        ['a', value],
+        ['b', null],
+      ])
+      await table.set('b')
+      await table.close()
+      // `close` writes one record only if the file has the size that the block expects.
+      expect(readFileSync(`${directory}/tokens.state`, 'latin1').split('\n')).toHaveLength(3)
+      const again = await openTable({ directory })
+      expect(again.state()).toEqual({ a: value, b: '' })
+      await again.close()
+    }
+  },
+)
 
 it('a record above 128 MiB goes to a store in parts', async () => {
   const append = vi.fn(async (_stored: { readonly record: Uint8Array }) => false)

@@ -2,7 +2,8 @@ import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sealKeyFile } from '../../../../blocks/mtls/src/key-file/key-file-codec.ts'
-import { openBox, sealBox, sealList } from '../../../../blocks/storage/src/block/aes-box.ts'
+import { openBox, sealBox } from '../../../../blocks/storage/src/block/aes-box.ts'
+import { joinBox, sealList } from '../../../../blocks/storage/src/block/seal-list.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 
 const KEY = new Uint8Array(32).fill(1)
@@ -12,7 +13,7 @@ const countNonces = (boxes: readonly Buffer[]): number => new Set(boxes.map((box
 
 describe.each<[string, (items: readonly string[], context: string) => Promise<Buffer>]>([
   ['a record', async (items, context) => sealBox(KEY, Buffer.from(JSON.stringify(items)), context)],
-  ['a snapshot', async (items, context) => Buffer.concat(await sealList(KEY, ['', items, ''], context))],
+  ['a snapshot', async (items, context) => await joinBox('', await sealList(KEY, ['', items, ''], context))],
 ])('the nonce of %s of a block', (_, seal) => {
   it('is new for the same content, so that it confirms no guess', async () => {
     expect(countNonces([await seal(['a'], '1'), await seal(['a'], '1')])).toBe(2)
@@ -29,7 +30,9 @@ describe.each<[string, (items: readonly string[], context: string) => Promise<Bu
     const box = await seal(items, '1')
     expect(countNonces([box, await seal(items, '1')])).toBe(1)
     const others = [await seal(items, '2'), await seal(items.with(0, 'b'), '1'), await seal(items.with(2, 'b'), '1')]
-    expect(countNonces([box, ...others])).toBe(4)
+    const middle = 50_000
+    others.push(await seal(items.with(1, `${LONG.slice(0, middle)}è${LONG.slice(middle + 1)}`), '1'))
+    expect(countNonces([box, ...others])).toBe(5)
     expect(String(openBox(KEY, box, '1'))).toBe(JSON.stringify(items))
   })
 })
