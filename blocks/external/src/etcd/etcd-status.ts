@@ -28,19 +28,21 @@ const UNUSABLE_PEM = 'ERR_OSSL_'
 /** The other side has answered the handshake, and not with TLS. */
 const NO_TLS = /^(?:EPROTO|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/
 
+const CLOSED = /stream closed with error code CANCEL|ECONNRESET|EPIPE|disconnected before secure/
+
 type Meaning = readonly [code: EtcdLogError['code'], message: string]
 
 /** What a failure of the connection means. Returns null if the call has failed for another reason. */
 function explainConnection(error: unknown): Meaning | null {
   for (const code of causeCodes(error)) {
     if (code.startsWith(UNUSABLE_PEM))
-      return ['ETCD_UNTRUSTED', `the client's certificate or key cannot be used (${code}); give a matching pair as PEM`]
+      return ['ETCD_UNTRUSTED', "the client's certificate or key cannot be used; give a matching pair as PEM"]
     if (UNTRUSTED.test(code) && code.startsWith('ERR_SSL_'))
       return ['ETCD_UNTRUSTED', "etcd has refused the client's certificate; check its issuer, its dates and its usage"]
     if (UNTRUSTED.test(code))
-      return ['ETCD_UNTRUSTED', `the certificate of etcd is not trusted (${code}); check the roots and the names`]
+      return ['ETCD_UNTRUSTED', 'the certificate of etcd is not trusted; check the roots and the names']
     if (NO_CONNECTION.has(code))
-      return ['ETCD_UNREACHABLE', `etcd accepts no connection (${code}); check the endpoints, and that its members run`]
+      return ['ETCD_UNREACHABLE', 'etcd accepts no connection; check the endpoints, and that its members run']
     if (NO_TLS.test(code)) return ['ETCD_UNREACHABLE', 'the other side does not speak TLS; check the endpoints of etcd']
   }
   return null
@@ -60,6 +62,12 @@ function explain(error: unknown): Meaning {
   if (ofConnection !== null) return ofConnection
   if (code === Code.Unimplemented)
     return ['ETCD_UNREACHABLE', "another service has answered; check that the endpoints have etcd's port for clients"]
+  // A proxy may lose the alert with which etcd refuses a certificate.
+  if (CLOSED.test(rawMessage))
+    return [
+      'ETCD_UNREACHABLE',
+      "the connection to etcd was closed; check the client's certificate, the endpoints' ports, and etcd's log",
+    ]
   if (SILENT.has(code) || rawMessage.includes(BUSY))
     return [
       'ETCD_UNREACHABLE',
