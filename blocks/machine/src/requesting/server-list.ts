@@ -5,9 +5,17 @@ import { errorCodeOf } from '@leastwise/base'
 import { OUTDATED } from '@leastwise/storage/block/block-links.ts'
 import { isRefusal, type Server } from './send-message.ts'
 
+/** A server during one request. */
+export interface ListedServer extends Server {
+  /** The origins that the request goes on to if this server fails. */
+  readonly untried: readonly string[]
+  /** Makes one of these the next server of this request, and the first one of later requests. */
+  readonly chooseNext: (origin: string) => void
+}
+
 export interface AskServers {
   /** Runs a request at one server after another, until one has answered or refused it. */
-  <Result>(attempt: (server: Server) => Promise<Result>, signal: AbortSignal): Promise<Result>
+  <Result>(attempt: (server: ListedServer) => Promise<Result>, signal: AbortSignal): Promise<Result>
   /** Lets later requests begin with the next server, unless another request has left this one already. */
   readonly leave: (origin: string) => void
 }
@@ -69,17 +77,25 @@ export function openServerList(url: unknown): AskServers {
   const leave = (origin: string): void => {
     if (origins[currentIndex] === origin) currentIndex = (currentIndex + 1) % origins.length
   }
-  const ask = async <Result>(attempt: (server: Server) => Promise<Result>, signal: AbortSignal): Promise<Result> => {
-    const firstIndex = currentIndex
+  const ask = async <Result>(
+    attempt: (server: ListedServer) => Promise<Result>,
+    signal: AbortSignal,
+  ): Promise<Result> => {
+    const untried = [...origins.slice(currentIndex), ...origins.slice(0, currentIndex)]
+    const chooseNext = (origin: string): void => {
+      untried.unshift(...untried.splice(untried.indexOf(origin), 1))
+      currentIndex = origins.indexOf(origin)
+    }
     const errors: unknown[] = []
-    for (const step of origins.keys()) {
-      const index = (firstIndex + step) % origins.length
-      const origin = origins[index] ?? ''
+    while (untried.length > 0) {
+      const origin = untried.shift() ?? ''
+      const index = origins.indexOf(origin)
+      const isLeft = (): boolean => index !== currentIndex
       try {
-        const result = await attempt({ origin, hasOthers: origins.length > 1, isLeft: () => index !== currentIndex })
+        const result = await attempt({ origin, hasOthers: origins.length > 1, isLeft, untried, chooseNext })
         // Only a request that has failed over changes the current server. Otherwise a long request could lead back to
         // a server that another request has left meanwhile.
-        if (step > 0) currentIndex = index
+        if (errors.length > 0) currentIndex = index
         return result
       } catch (error) {
         if (isRefusal(error)) throw error
