@@ -116,12 +116,39 @@ async function checkTrim({ stores: [store, other], name }: Subject): Promise<voi
 }
 
 /**
+ * Finds an `append` that checks the last index, and inserts in a second step. Its rivals start while the first append
+ * runs, and have larger records. The winner's record is trimmed at once, so a late insert finds the index free.
+ */
+async function checkRacesWithTrim({ stores: [store, ...others], name: nameStart }: Subject): Promise<void> {
+  if (store.trim === undefined) return
+  const largeRecord = sample(2, LARGE_BYTES)
+  for (let round = 0; round < 4; round += 1) {
+    const name = `${nameStart}.${round}`
+    await expectAppend(store, name, 0, sample(0))
+    let winnerCount = 0
+    const race = async (racer: Store, record: Uint8Array): Promise<void> => {
+      if (!(await racer.append(name, 1, record))) return
+      winnerCount += 1
+      // No block trims its last record, so a store may refuse that.
+      await Promise.allSettled([(async () => await store.trim?.(name, 2))()])
+    }
+    const startRival = async (rival: Store, at: number): Promise<void> => {
+      // Reads set the pace, because a test runner may have stopped the timers.
+      for (let reads = 0; reads < (at + round) % CONNECTIONS; reads += 1) await rival.read(name, 1)
+      await race(rival, largeRecord)
+    }
+    await Promise.all([race(store, sample(1)), ...others.map(startRival)])
+    check(winnerCount === 1, 'append must check the index and write in one atomic step, also during a trim')
+  }
+}
+
+/**
  * Tests your {@link Store} against the contract, with any test runner. It rejects with an error that names the first
  * broken rule. It leaves about 50 records under names that begin with `check-`, and touches no others. It cannot test
  * whether a record survives a power failure.
  *
- * It also misses one race. If your `append` reads the last index and inserts in a second step, a slow insert can take
- * an index that was trimmed meanwhile. The source of `mongoStore` shows an atomic append without transactions.
+ * If your `append` reads the last index and inserts in a second step, a slow insert can take an index that was trimmed
+ * meanwhile. `checkStore` tries that race, but cannot control your database's timing, so it may miss it.
  *
  * @param store - The store, or a function that opens it. Each call of the function must connect to the same storage,
  * as another process would.
@@ -142,6 +169,6 @@ export async function checkStore(store: Store | (() => Promise<Store> | Store)):
       throw new TypeError('checkStore: give a store with read and append, or a function that returns one')
     stores.push(opened)
   }
-  for (const run of [checkSequence, checkLargeRecords, checkRaces, checkTrim])
+  for (const run of [checkSequence, checkLargeRecords, checkRaces, checkTrim, checkRacesWithTrim])
     await run({ stores: stores as [Store, Store], name: `check-${randomBytes(8).toString('hex')}` })
 }
