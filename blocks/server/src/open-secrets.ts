@@ -53,6 +53,7 @@ function warnOfForeignState({ catalogue }: SecretsState, memory: CaMemory, place
   if (nodeIds.length > 0 && nodeIds.every(isStranger))
     emitWarning(
       `the CA knows no node that has a grant in ${place}; check that the CA and the secrets belong to the same cluster`,
+      { code: 'LEASTWISE_GRANTS_UNKNOWN' },
     )
 }
 
@@ -102,6 +103,7 @@ export async function openSecrets(options: SecretsOptions): Promise<OpenSecrets>
         if (memory.hadWorkers)
           emitWarning(
             `the CA has workers, but ${block.place} has no state of the secrets, so they begin empty and each granted task stops; if there were secrets, restore them from a backup`,
+            { code: 'LEASTWISE_STATE_MISSING' },
           )
         return []
       },

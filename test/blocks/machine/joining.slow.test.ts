@@ -202,7 +202,9 @@ describe('a renewal', () => {
     expect(me.certificate).not.toBe(certificate)
     expect(onRenewed.mock.calls).toEqual([[me.certificate]])
     expect(onRenewalFailed.mock.calls).toEqual([[new Error('the server is down')]])
-    expect(warning).toHaveBeenCalledWith(new Error('a fault of the listener'))
+    expect(warning).toHaveBeenCalledWith(
+      expect.objectContaining({ code: 'LEASTWISE_LISTENER_FAILED', message: 'a fault of the listener' }),
+    )
   })
 
   it('keeps the certificate if the answer is for another node', async () => {

@@ -65,6 +65,7 @@ export async function readEvictedFile(block: Block, clusterId: string): Promise<
   if (firstBadLine !== undefined)
     emitWarning(
       `line ${firstBadLine} of identity.evicted in ${block.place} is ignored, because it is not a node id and a cluster id; correct or remove it`,
+      { code: 'LEASTWISE_EVICTION_FILE' },
     )
   return nodeIds
 }

@@ -69,6 +69,7 @@ export function warnIfEvicted({ isEvicted, nodeId }: OpenIdentity, block: Block,
   if (token !== undefined && isEvicted === true)
     emitWarning(
       `the node ${nodeId} is evicted, and a token does not replace it; to join again, remove ${storedIdentityIn(block)}`,
+      { code: 'LEASTWISE_NODE_EVICTED' },
     )
 }
 
@@ -142,6 +143,7 @@ async function replaceExpired(
   const newCredentials = await joinAgain(start, joining, credentials, expiryError)
   emitWarning(
     `the certificate of ${credentials.nodeId} had expired, so the machine has joined as ${newCredentials.nodeId}`,
+    { code: 'LEASTWISE_JOINED_AGAIN' },
   )
   return await runWith(start, newCredentials)
 }

@@ -64,7 +64,9 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     if (code === 'NODE_UNKNOWN') void identity.renewNow()
     if (isOutage(error) || QUIET_CODES.test(code) || message === lastWarning) return
     lastWarning = message
-    emitWarning(`the evictions were not fetched, and will be tried again: ${message}`)
+    emitWarning(`the evictions were not fetched, and will be tried again: ${message}`, {
+      code: 'LEASTWISE_EVICTIONS_NOT_FETCHED',
+    })
   }
 
   while (identity.isEvicted !== true) {

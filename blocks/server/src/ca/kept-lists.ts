@@ -79,7 +79,10 @@ function trackSignerFailures(): SignerFailures {
       if (isResting(fallbackList)) return
       lastFailure = { error, at: performance.now() }
       if (fallbackList() !== undefined)
-        emitWarning(`the server gives its last list of evictions, and cannot sign a new one: ${asError(error).message}`)
+        emitWarning(
+          `the server gives its last list of evictions, and cannot sign a new one: ${asError(error).message}`,
+          { code: 'LEASTWISE_EVICTIONS_NOT_SIGNED' },
+        )
     },
     lastError: () => lastFailure.error,
   }

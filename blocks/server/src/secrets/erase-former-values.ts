@@ -42,6 +42,7 @@ export async function eraseFormerValues(
         if (error !== ALREADY_ERASED)
           emitWarning(
             `a replaced or removed secret is still stored, and will be erased later: ${asError(error).message}`,
+            { code: 'LEASTWISE_NOT_ERASED' },
           )
       })
   }

@@ -20,7 +20,9 @@ function callListener(onEvent: Listener, clock: Pick<Clock, 'now'>): Emit {
   const warn = (error: unknown): void => {
     if (Math.abs(clock.now() - warnedAt) < INTERVAL_MS) return
     warnedAt = clock.now()
-    emitWarning(`onEvent has failed, so events are lost: ${asError(error).message}`)
+    emitWarning(`onEvent has failed, so events are lost: ${asError(error).message}`, {
+      code: 'LEASTWISE_LISTENER_FAILED',
+    })
   }
   return (facts) => {
     const event: Record<string, unknown> = { at: Math.floor(clock.now()) }

@@ -185,7 +185,9 @@ export async function reopenAll(moves: readonly Move[]): Promise<void> {
       await source.fill(events, randomUUID())
       if (source.status().kind === 'moved') events = await eventsOf(source)
     }
-    emitWarning(`"${name}" opens again; delete the target of its move, and repeat any changes that were made there`)
+    emitWarning(`"${name}" opens again; delete the target of its move, and repeat any changes that were made there`, {
+      code: 'LEASTWISE_MOVE_UNDONE',
+    })
     // `finish` chains its empty record to the last record that was read, so the new snapshot is read first.
     await source.read()
     await source.finish?.()

@@ -56,6 +56,7 @@ export function warnIfLarge(block: Block, bytes: number): void {
   warnedBlocks.add(block)
   emitWarning(
     `"${block.name}" in ${block.place} has grown to ${Math.round(bytes / 2 ** 20)} MiB, and each start must hold it in memory; look for a machine that joins again and again, or for grants that never end`,
+    { code: 'LEASTWISE_STATE_LARGE' },
   )
 }
 

@@ -126,7 +126,9 @@ export async function openRefreshedTrust(
       const isNewFailure = error.message !== failure?.message
       failure = error
       if (isNewFailure && !closing.signal.aborted)
-        emitWarning(`openWorkCheck: the signed metadata was not refreshed: ${error.message}`)
+        emitWarning(`openWorkCheck: the signed metadata was not refreshed: ${error.message}`, {
+          code: 'LEASTWISE_METADATA_NOT_REFRESHED',
+        })
     }
   }
   // A refresh that is under way may have missed a publication. So all callers share the one after it.

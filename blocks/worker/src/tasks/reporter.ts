@@ -18,7 +18,8 @@ export function createReporter(onError: ((error: Error, taskId?: string) => void
   const warn = (error: unknown, taskId: string | undefined): void => {
     const taskPrefix = taskId === undefined ? '' : `task ${taskId}: `
     const text = `receiveSecrets: ${taskPrefix}${asError(error).message}`
-    if (!lastRoundWarnings.has(text) && !thisRoundWarnings.has(text)) emitWarning(text)
+    if (!lastRoundWarnings.has(text) && !thisRoundWarnings.has(text))
+      emitWarning(text, { code: 'LEASTWISE_WORKER_ERROR' })
     thisRoundWarnings.add(text)
   }
   return {

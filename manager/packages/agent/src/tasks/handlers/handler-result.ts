@@ -19,6 +19,7 @@ function warnOnceOfDroppedResult(handler: TaskHandler): void {
   handlersWarnedOfInvalidResult.add(handler)
   process.emitWarning(
     'A function of node.run should return { exitCode, message } or nothing. Other values are dropped.',
+    { code: 'LEASTWISE_IGNORED' },
   )
 }
 
