@@ -6,7 +6,7 @@ import { IdentityError } from '@leastwise/identity/errors.ts'
 export const RESERVED_PATH = '/.leastwise/'
 export const ROUTES_PATH = '/.leastwise/v1/'
 
-export type RouteName = 'evictions' | 'health' | 'host' | 'join' | 'renew' | 'secrets' | 'trust'
+export type RouteName = 'evictions' | 'health' | 'host' | 'join' | 'renew' | 'secrets' | 'service' | 'trust'
 
 /** Each request and each response is a JSON object. Both sides ignore unknown fields. */
 export type Message = Readonly<Record<string, unknown>>

@@ -23,7 +23,7 @@ import {
   type HotGrpcOptions,
 } from '@leastwise/mtls/tls/hot-grpc.ts'
 import type { Dialer } from '@leastwise/mtls/tls/hot-tls-types.ts'
-import { allChecks } from '@leastwise/mtls/tls/server-checks.ts'
+import { allChecks, type ServerCheck } from '@leastwise/mtls/tls/server-checks.ts'
 import type { ManagerServerName } from '@leastwise/mtls/tls/tls-options.ts'
 import {
   createUndiciAgents,
@@ -87,15 +87,20 @@ const CHANNEL_RULES: Rules<Omit<HotGrpcOptions, 'servername'> & PeerLimits> = {
   ...PEER_LIMIT_RULES,
 }
 
-/** Returns a dialer that accepts only the wanted server, and the server name to pass to it. */
-function dialerFor(
+/** Returns a dialer that also runs this check of each server. */
+export function withServerCheck(
   { dial, clientOptions, finishWith, follow }: Dialer,
-  server: PeerLimits,
-): [Dialer, ManagerServerName] {
-  const { servername, checkServerIdentity: check } = checksFor(server)
+  check: ServerCheck | undefined,
+): Dialer {
   const dialWithCheck: Dialer['dial'] = (where) =>
     dial({ ...where, checkServerIdentity: allChecks(check, where.checkServerIdentity) })
-  return [{ dial: dialWithCheck, clientOptions, finishWith, follow }, servername]
+  return { dial: dialWithCheck, clientOptions, finishWith, follow }
+}
+
+/** Returns a dialer that accepts only the wanted server, and the server name to pass to it. */
+function dialerFor(dialer: Dialer, server: PeerLimits): [Dialer, ManagerServerName] {
+  const { servername, checkServerIdentity } = checksFor(server)
+  return [withServerCheck(dialer, checkServerIdentity), servername]
 }
 
 /** @param checkOpen - Throws if no further client may be created. */

@@ -44,7 +44,7 @@ const isGrpcCall = (request: object): request is GrpcCall =>
   typeof Reflect.get(request, 'getAuthContext') === 'function'
 
 /** Returns the connection of a request of `node:https` or `node:http2`, or of a gRPC call. */
-export function socketOf(givenRequest: unknown): TLSSocket {
+export function socketOf(givenRequest: unknown, call = 'identity.peerOf'): TLSSocket {
   const request = Object(givenRequest) as object
   if (isGrpcCall(request)) {
     const socket = socketOfGrpcCall(request)
@@ -59,5 +59,5 @@ export function socketOf(givenRequest: unknown): TLSSocket {
   if (socket instanceof TLSSocket) return socket
   if (request instanceof Http2ServerRequest && request.stream.destroyed)
     throw new IdentityError('PEER_DISCONNECTED', 'the stream of the request is closed; drop the request')
-  throw new TypeError('identity.peerOf: give a request of a node:https or node:http2 server, or a gRPC call')
+  throw new TypeError(`${call}: give a request of a node:https or node:http2 server, or a gRPC call`)
 }

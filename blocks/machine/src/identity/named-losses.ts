@@ -8,6 +8,8 @@ import { type CheckNotLost, lostEvictionRefusal } from './seen-evictions.ts'
 export interface NamedLosses {
   readonly checkNotLost: CheckNotLost
   readonly isEmpty: () => boolean
+  /** Returns the refused ids, as the server has sent them. The result is the same object until they change. */
+  readonly ids: () => ReadonlySet<unknown>
   /**
    * Takes the field `lost` of a response.
    *
@@ -25,6 +27,7 @@ export function trackNamedLosses(
   let refusedIds: ReadonlySet<unknown> = new Set()
   return {
     isEmpty: () => refusedIds.size === 0,
+    ids: () => refusedIds,
     checkNotLost: ({ nodeId, role }) => {
       // An evicted server could otherwise keep this worker for ever, by naming all other servers.
       const isNeededForList = role === 'manager' && now() > evictions.view.validUntil
@@ -36,13 +39,15 @@ export function trackNamedLosses(
     take: async (lost, applyList) => {
       const namedIds = new Set<unknown>(Array.isArray(lost) ? lost : [])
       namedIds.delete(ownId)
-      const formerCount = refusedIds.size
-      refusedIds = new Set([...refusedIds, ...namedIds])
-      if (refusedIds.size > formerCount) evictions.recheck()
+      if (!namedIds.isSubsetOf(refusedIds)) {
+        refusedIds = refusedIds.union(namedIds)
+        evictions.recheck()
+      }
       if (refusedIds.size === namedIds.size) return
       try {
         await applyList()
         refusedIds = namedIds
+        evictions.recheck()
       } catch {
         // The caller applies the list too, and reports this error.
       }

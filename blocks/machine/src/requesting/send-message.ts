@@ -37,6 +37,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   CA_DIGEST_MISMATCH: "get a new token, and check that serveHttps has tokens with its own CA's trustBundle",
   NODE_EVICTED: 'to join again, remove the stored identity and give a new token',
   NODE_HAS_NO_HOSTS: 'give this node its names in the option hosts of openCa',
+  NODE_HAS_NO_SERVICE: 'unless the task was released, release it and grant it again with its service',
   RECOVERY_CHALLENGE_EXPIRED: 'check the clocks of both machines',
   RECOVERY_KEY_SUPERSEDED: 'the CA has another key for this node, so remove the stored identity and give a new token',
   ROUTE_UNKNOWN: 'call serveHttps with tokens and secrets on the server that has the CA',

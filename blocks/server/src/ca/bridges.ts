@@ -10,15 +10,10 @@ import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts
 import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
 import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import { namesIssuer } from '@leastwise/identity/verifying/path.ts'
-import { EVICTION_LIST_LIFETIME_MS } from '@leastwise/membership/eviction/list-codec.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
-import { MAX_RECOVERY_GRACE_MS } from '@leastwise/membership/recovery/recoveries.ts'
 import type { RootBridge } from '@leastwise/membership/rotation/rotation-state.ts'
+import { BRIDGE_MS } from './bridge-time.ts'
 import { authorityOf, type CaState, type CaTimes } from './ca-events.ts'
-
-/** The longest grace period, because a restart may raise `graceMs`, and a day for the last worker to get a list. */
-// Limit: time after a root rotation of `openCa` in which a worker that has missed it can return.
-export const BRIDGE_MS: number = MAX_RECOVERY_GRACE_MS + EVICTION_LIST_LIFETIME_MS
 
 /** Returns the bridges that lead back from the current root without a gap, the newest first. */
 export function bridgesOf(state: CaState, { trustedTime }: CaTimes): readonly RootBridge[] {
@@ -75,7 +70,7 @@ export function lacksBridge({ certificate }: NodeRecord, bridges: readonly RootB
 }
 
 /** Appends the bridges to a chain in PEM. Peers refuse a longer chain, so the oldest bridges may be left out. */
-export function withBridges(chain: string, bridges: readonly RootBridge[]): string {
+export function withBridges(chain: string, bridges: readonly Pick<RootBridge, 'crossSigned'>[]): string {
   const chainLength = chain.split('-----BEGIN ').length - 1
   const fittingBridges = bridges.slice(0, MAX_CHAIN_CERTIFICATES - chainLength)
   return chain + fittingBridges.map(({ crossSigned }) => crossSigned).join('')

@@ -97,7 +97,7 @@ function listTasks(
     // A loop over a frozen array is slow, so the view has its own copy.
     const secretIds = [...task.secretIds]
     // A worker knows a task by the random id of its grant, so a second grant of the same task is a new task to it.
-    tasks.push({ ...task, secretIds, id: state.grantIds.get(taskId) ?? '', taskId })
+    tasks.push({ ...task, secretIds, id: state.grantIds.get(taskId) ?? '', taskId, ...state.services.get(taskId) })
   }
   return tasks.sort((a, b) => byText(a.taskId, b.taskId))
 }

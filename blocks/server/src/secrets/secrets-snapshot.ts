@@ -52,11 +52,13 @@ function* jsonOfGroups<Item extends object>(
 }
 
 /** Yields the events of a snapshot in pieces. Each piece has the JSON of whole events, with commas between them. */
-export function* snapshotOfSecrets({ catalogue, grantIds }: SecretsState): Generator<Uint8Array, void, void> {
+export function* snapshotOfSecrets({ catalogue, grantIds, services }: SecretsState): Generator<Uint8Array, void, void> {
   const parts = partsOf(catalogue)
   // The secrets come first, because the grants refer to them.
   yield* jsonOfGroups(parts.secrets.groups(), (secret) =>
     eventsOfSecret(parts, secret).map((event) => toStoredEvent(event)),
   )
-  yield* jsonOfGroups(parts.tasks.groups(), (task) => [toStoredEvent(eventOfTask(task), grantIds.get(task.id))])
+  yield* jsonOfGroups(parts.tasks.groups(), (task) => [
+    toStoredEvent(eventOfTask(task), { grantId: grantIds.get(task.id), ...services.get(task.id) }),
+  ])
 }

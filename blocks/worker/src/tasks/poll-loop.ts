@@ -158,6 +158,8 @@ export async function pollUntilStopped(parts: LoopParts): Promise<void> {
     }
     failureCount = 0
     backoff.reset()
+    // The next poll is the receipt for the new tasks only if their files are written by then.
+    if (!isOver()) await tasks.servicesStarted()
     if (isConnectionFree && !isOver()) await link.renewIfDueSoon()
     const elapsedMs = Math.max(0, clock.now() - askedAt)
     return hasNews ? 0 : POLL_MS - elapsedMs

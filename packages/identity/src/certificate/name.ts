@@ -25,6 +25,7 @@ export interface DistinguishedName {
 export const ORGANIZATION = '2.5.4.10'
 export const ORGANIZATIONAL_UNIT = '2.5.4.11'
 export const COMMON_NAME = '2.5.4.3'
+export const LOCALITY = '2.5.4.7'
 
 const utf8 = /* @__PURE__ */ new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const lenient = new TextDecoder('utf-8', { ignoreBOM: true })
@@ -180,13 +181,14 @@ export function holderOf({ attributes }: DistinguishedName): Holder | null {
     : null
 }
 
-type OwnType = typeof ORGANIZATION | typeof ORGANIZATIONAL_UNIT | typeof COMMON_NAME
+type OwnType = typeof ORGANIZATION | typeof ORGANIZATIONAL_UNIT | typeof COMMON_NAME | typeof LOCALITY
 
 // Each certificate with a SPIFFE ID encodes its subject anew, so the types are encoded only once.
 const TYPES = {
   [ORGANIZATION]: /* @__PURE__ */ encodeOid(ORGANIZATION),
   [ORGANIZATIONAL_UNIT]: /* @__PURE__ */ encodeOid(ORGANIZATIONAL_UNIT),
   [COMMON_NAME]: /* @__PURE__ */ encodeOid(COMMON_NAME),
+  [LOCALITY]: /* @__PURE__ */ encodeOid(LOCALITY),
 }
 
 /** Encodes a name. It uses PrintableString, as Docker's managers do. */

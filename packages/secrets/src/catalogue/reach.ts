@@ -31,6 +31,8 @@ export interface TaskPlace {
 // The name of a zone or a service has the form of a DNS label.
 const NAME = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
 
+export const isServiceName = (text: string): boolean => NAME.test(text)
+
 /**
  * Validates the name of a service, and returns it.
  *
@@ -38,7 +40,7 @@ const NAME = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
  */
 export function parseService(text: string): string {
   checkString('the name of a service', text)
-  if (NAME.test(text)) return text
+  if (isServiceName(text)) return text
   throw new SecretsError(
     'SECRET_REACH_INVALID',
     'the name of a service must have 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the name',

@@ -13,6 +13,7 @@ import type { GrantedTask } from '../catalogue/catalogue-state.ts'
 import { SecretsError } from '../errors.ts'
 import { checkId } from '../limits.ts'
 import { decodeAssignmentSet, textOfOwnSet } from './codecs.ts'
+import type { ServiceTerms } from './service-grant.ts'
 
 // The table below lists the fields of that message. A grant assigns a task to a node, and has a random id.
 
@@ -25,10 +26,10 @@ import { decodeAssignmentSet, textOfOwnSet } from './codecs.ts'
 // - evictions: the result of `ca.evictions()`. If `after` has the mark of a recent list, it only continues that list
 // - set: the text of `encodeAssignmentSet` for a complete set. It is absent if `after` has the same hash, or `tag` is
 //   `null`. The `id` of a task is that of its grant, and `taskId` is the application's. A poll with `cursor` may get an
-//   incremental set
+//   incremental set. A task with a service also has `service` and `serviceLifetimeMs`
 
 /** A task as a worker gets it. Its `id` is that of the grant. */
-export type SentTask = GrantedTask & { readonly taskId: string }
+export type SentTask = GrantedTask & Partial<ServiceTerms> & { readonly taskId: string }
 
 export interface Answer {
   readonly tag: string | null
