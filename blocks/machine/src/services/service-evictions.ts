@@ -11,6 +11,10 @@ import type { IdentityEvictions } from '../identity/identity-evictions.ts'
 
 export type WorkerEvictions = Pick<IdentityEvictions, 'held' | 'namedLosses'>
 
+// Limit: evictions that a service learns of. Allowed: about 40,000.
+// Beyond it: the worker warns, and only the expiry ends the certificates of further evicted workers.
+const MAX_FILE_BYTES = MAX_SECRET_BYTES
+
 /** A lost eviction has no end. It lasts until the server no longer names it. */
 const LOST_EVICTION = { kind: 'node', reason: 'unspecified', at: 0, until: Number.MAX_SAFE_INTEGER } as const
 
@@ -33,9 +37,7 @@ export function encodeServiceEvictions({ held, namedLosses }: WorkerEvictions): 
     encodedLosses = lostIds
     const losses = [...(lostIds ?? [])].filter(isIdOfNode).map((nodeId) => ({ ...LOST_EVICTION, nodeId }))
     const nextContent = encode(withEvictions(set, losses))
-    // Limit: evictions that a service learns of. Allowed: about 40,000.
-    // Beyond it: the worker warns, and only the expiry ends the certificates of further evicted workers.
-    if (nextContent.length <= MAX_SECRET_BYTES) content = nextContent
+    if (nextContent.length <= MAX_FILE_BYTES) content = nextContent
     else
       emitWarning(
         'the evictions exceed the file service-evictions, so services miss some; use a short serviceLifetimeMs',
