@@ -41,6 +41,7 @@ export function encodeServiceEvictions({ held, namedLosses }: WorkerEvictions): 
     else
       emitWarning(
         'the evictions exceed the file service-evictions, so services miss some; use a short serviceLifetimeMs',
+        { code: 'LEASTWISE_SERVICE_FILES' },
       )
     content ??= encode(emptyEvictionSet)
     return content
