@@ -16,7 +16,7 @@ import { secureContextOptions } from '../../blocks/mtls/src/tls/tls-options.ts'
 import { decodeHeader } from '../../packages/raftlog/src/format/file-header.ts'
 import { decodeKeyring } from '../../packages/raftlog/src/keys/keyring.ts'
 import { parseMountInfo, parseSwaps } from '../../packages/secrets/src/linux/proc-text.ts'
-import { checkTarget, parseReference } from '../../packages/secrets/src/reference.ts'
+import { checkTarget } from '../../packages/secrets/src/reference.ts'
 import { parseSecretName } from '../../packages/secrets/src/secret-name.ts'
 import { parseId } from '../../packages/tokens/src/id.ts'
 import { utf8 } from '../blocks/log/support/log-support.ts'
@@ -84,7 +84,6 @@ const TEXT_PARSERS: readonly TextParser[] = [
   ['parseTrustBundle', node.trustBundle, identity.parseTrustBundle],
   ['parseCsr', csrPem, identity.parseCsr],
   ['parseSecretName', 'db-password', parseSecretName],
-  ['parseReference', 'source=db,target=file,uid=1,gid=2,mode=0400', parseReference],
   ['checkTarget', 'file', checkTarget],
   ['parseMountInfo', '22 1 8:1 / / rw - ext4 /dev/sda rw\n', parseMountInfo],
   ['parseSwaps', 'Filename\tType\tSize\tUsed\tPriority\n/dev/x partition 1 0 -2\n', parseSwaps],

@@ -14,6 +14,7 @@ import {
   testTextParsers,
 } from '../../../test/architecture/marked-errors.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
+import { parseReference } from '../../packages/contract/src/secrets/parse-reference.ts'
 import { parseManagerAddress } from '../../packages/swarm/src/client/address.ts'
 import { fetchTrustBundle } from '../../packages/swarm/src/node/client/trust-bundle.ts'
 import { wireStatusOf } from '../../packages/swarm/src/wire/status.ts'
@@ -22,7 +23,10 @@ const NOW = Date.UTC(2026, 10, 21, 12)
 const cluster = await testCluster({ now: NOW })
 
 describe('a parser', () => {
-  testTextParsers([['parseManagerAddress', '192.0.2.1:2377', parseManagerAddress]])
+  testTextParsers([
+    ['parseManagerAddress', '192.0.2.1:2377', parseManagerAddress],
+    ['parseReference', 'source=db,target=file,uid=1,gid=2,mode=0400', parseReference],
+  ])
 })
 
 describe('what goes over the wire', () => {

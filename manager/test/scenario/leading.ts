@@ -1,6 +1,6 @@
 import { formatCertificateChain, type NodeId, type RotationMembers } from 'leastwise/identity/parts'
 import { listNodes, nodeOf } from '../../../blocks/membership/src/membership/membership-state.ts'
-import { evictionsDue, stragglersOf } from '../../../blocks/membership/src/rotation/stragglers.ts'
+import { evictionsDue, stragglersOf } from '../../packages/manager/src/ca/root/stragglers.ts'
 import { createRotationRoster, type RotationRoster } from '../../packages/swarm/src/phased-rotation/roster.ts'
 import { evictMany } from './evicting.ts'
 import { ask, connect, take, takeBundle } from './nodes.ts'

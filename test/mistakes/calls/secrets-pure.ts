@@ -50,17 +50,12 @@ pure(
       secrets.listSecrets(replay(initial, [...secrets.catalogueHistory(state)]))
       secrets.listSecrets(state)
     }
-    for (const query of [secrets.inspectSecret, secrets.secretVersions, secrets.validValuesOf]) query(state, 's1')
-    secrets.changedSecrets(initial, state)
+    for (const query of [secrets.inspectSecret, secrets.secretVersions]) query(state, 's1')
     secrets.checkPlace(secrets.checkReach(secrets.reachOf(secrets.secretByName(state, 'db')!)), {
       zone: 'web',
       service: 'shop',
     })
-    return [
-      secrets.secretHasValue(state, 's1', data, 1),
-      secrets.grantOf(state, 't1'),
-      secrets.assignmentsOf(state, 'n1').tasks,
-    ]
+    return [secrets.grantOf(state, 't1'), secrets.assignmentsOf(state, 'n1').tasks]
   },
   { logged: { '*.decide result, *codeCatalogueEvent result, catalogueHistory*.next result': 'asked' } },
 )
@@ -118,8 +113,7 @@ pure(
 pure(
   'names and the texts of the kernel',
   ({ secrets }) => {
-    secrets.parseReference('source=db,mode=0440')
-    for (const check of [secrets.checkTarget, secrets.parseSecretName, secrets.parseService]) check('db')
+    for (const check of [secrets.checkTarget, secrets.parseSecretName]) check('db')
     secrets.mountOf(secrets.parseMountInfo('1 0 0:1 / /run rw - tmpfs tmpfs rw\n'), '/run')
     secrets.parseSwaps('Filename Type Size Used Priority\n/swap file 4 0 -2\n')
     secrets.tmpfsCandidates(

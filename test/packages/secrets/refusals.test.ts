@@ -35,13 +35,7 @@ import {
   parseProcessStat,
   parseSwaps,
 } from '../../../packages/secrets/src/linux/proc-text.ts'
-import {
-  checkOwnership,
-  MAX_OWNER_ID,
-  MAX_REFERENCE_LENGTH,
-  MAX_REFERENCES,
-  parseReference,
-} from '../../../packages/secrets/src/reference.ts'
+import { checkOwnership, MAX_OWNER_ID, MAX_REFERENCES } from '../../../packages/secrets/src/reference.ts'
 
 const value = Secret.copyOf(Uint8Array.of(1, 2))
 const owner = { uid: null, gid: null, mode: 0o400 }
@@ -119,7 +113,6 @@ describe('a limit of secrets', () => {
         ),
     ],
     ['the user of a file', MAX_OWNER_ID, 'REFERENCE_INVALID', (uid) => checkOwnership({ ...owner, uid })],
-    ['the user in a reference', MAX_OWNER_ID, 'REFERENCE_INVALID', (uid) => parseReference(`source=a,uid=${uid}`)],
     ['the mode of a file', 0o777, 'REFERENCE_INVALID', (mode) => checkOwnership({ ...owner, mode })],
     [
       'the length of a list of the kernel',
@@ -130,11 +123,6 @@ describe('a limit of secrets', () => {
   ])('lets the last value pass, and refuses the next: %s', (_name, limit, code, call) => {
     expect(() => call(limit)).not.toThrow()
     expect(() => call(limit + 1)).toThrowCode(code)
-  })
-
-  it('refuses a reference for its length before it is parsed', () => {
-    expect(() => parseReference('x'.repeat(MAX_REFERENCE_LENGTH))).toThrow('takes source')
-    expect(() => parseReference('x'.repeat(MAX_REFERENCE_LENGTH + 1))).toThrow('shorten it')
   })
 })
 

@@ -2,12 +2,13 @@ import { memoryLog, RaftLogError } from 'leastwise/raftlog'
 import { Secret, SecretsError } from 'leastwise/secrets/parts'
 import type { SecretSource } from 'leastwise/sources'
 import { onTestFinished } from 'vitest'
-import { inspectSecret, secretHasValue } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { inspectSecret } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import {
   createExternalSources,
   type ExternalSources,
 } from '../../../packages/manager/src/secrets/sources/external-sources.ts'
+import { secretHasValue } from '../../../packages/manager/src/state/secret-queries.ts'
 import { type ClusterStore, openStore } from '../../../packages/manager/src/state/store.ts'
 
 export const ROUND_MS = 30_000

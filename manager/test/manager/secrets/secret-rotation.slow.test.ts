@@ -1,7 +1,7 @@
 import { memoryLog } from 'leastwise/raftlog'
 import type { SecretReport } from 'leastwise/swarm'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { secretHasValue, secretVersions } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { secretVersions } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { manualClock } from '../../../../test/support/manual-clock.ts'
 import { parseTemplate } from '../../../packages/contract/src/secrets/templates/parse-template.ts'
 import type { OperationContext } from '../../../packages/manager/src/operations/operation-context.ts'
@@ -16,6 +16,7 @@ import {
 } from '../../../packages/manager/src/secrets/secret-holders.ts'
 import { buildSecretReportCommands } from '../../../packages/manager/src/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
+import { secretHasValue } from '../../../packages/manager/src/state/secret-queries.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 import {
   createSecretRotationCalls,

@@ -4,9 +4,12 @@ import { now, signal } from '../../../../test/mistakes/support/cluster.ts'
 import { SECRET } from '../../../../test/mistakes/support/entry.ts'
 import { data, isSecret } from '../../../../test/mistakes/support/logs.ts'
 import { raw } from '../../../../test/mistakes/support/watch.ts'
+import { parseReference } from '../../../packages/contract/src/secrets/parse-reference.ts'
+import { parseService } from '../../../packages/contract/src/secrets/parse-service.ts'
 import { parseTemplate } from '../../../packages/contract/src/secrets/templates/parse-template.ts'
 import { filesOf, renderTemplate } from '../../../packages/contract/src/secrets/templates/template.ts'
 import { readTemplates, withTemplates } from '../../../packages/contract/src/secrets/templates/templated-files.ts'
+import { changedSecrets, secretHasValue, validValuesOf } from '../../../packages/manager/src/state/secret-queries.ts'
 import { touchedSecrets } from '../../../packages/manager/src/state/touched-secrets.ts'
 import { startProgram } from '../../../packages/runner/src/programs/process/start-program.ts'
 
@@ -38,6 +41,18 @@ pure('the secrets that a command has touched', ({ watch }) => {
   const { initial, decide, evolve } = secretCatalogue
   const events = decide(initial, { type: 'create', id: 's1', name: 'db', value: data, labels: {}, now })
   return watch({ touchedSecrets }).touchedSecrets(initial, events.reduce(evolve, initial))
+})
+
+pure('references, and the queries of a manager', ({ watch }) => {
+  const secrets = watch({ changedSecrets, parseReference, parseService, secretHasValue, validValuesOf })
+  const { initial, decide, evolve } = secretCatalogue
+  const events = decide(initial, { type: 'create', id: 's1', name: 'db', value: data, labels: {}, now })
+  const state = events.reduce(evolve, initial)
+  secrets.parseReference('source=db,mode=0440')
+  secrets.parseService('db')
+  secrets.validValuesOf(state, 's1')
+  secrets.changedSecrets(initial, state)
+  return secrets.secretHasValue(state, 's1', data, 1)
 })
 
 entry('a program', async ({ watch }) => {

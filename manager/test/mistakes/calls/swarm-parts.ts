@@ -13,6 +13,8 @@ import { entry, pure } from '../../../../test/mistakes/support/catalogue.ts'
 import { delegated, manager, now, root, signal, trust, worker } from '../../../../test/mistakes/support/cluster.ts'
 import { listen, respond } from '../../../../test/mistakes/support/network.ts'
 import { ADMISSION, applyAll, STATES } from '../../../../test/mistakes/support/pure-fixtures.ts'
+import { planRotation } from '../../../packages/manager/src/ca/root/plan-rotation.ts'
+import { countBehind, evictionsDue, stragglersOf } from '../../../packages/manager/src/ca/root/stragglers.ts'
 import { classifyAddress, isClosedAddress } from '../../../packages/swarm/src/bind-guard/classify.ts'
 import {
   guardAddress,
@@ -43,7 +45,13 @@ pure(
     swarm.observePresented(worker.chain, trust)
     swarm.selfIssuedBridges(delegated.chain, trust)
     const membership = applyAll(identity.membership, identity.membership.initial, ...ADMISSION)
-    identity.countBehind(reissuing, swarm.createRotationRoster({ isReachable: () => true }).of(membership), now)
+    const roster = swarm.createRotationRoster({ isReachable: () => true }).of(membership)
+    const rules = watch({ countBehind, evictionsDue, planRotation, stragglersOf })
+    rules.countBehind(reissuing, roster, now)
+    const members = [{ nodeId: worker.peer.nodeId, reachable: true }]
+    rules.stragglersOf(reissuing, members, now)
+    rules.evictionsDue(reissuing, members, now)
+    rules.planRotation(reissuing, { members, load: { issueLatencyMs: 1, queueDepth: 0 }, now })
   },
   { reused: STATES },
 )

@@ -33,20 +33,6 @@ const NAME = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
 
 export const isServiceName = (text: string): boolean => NAME.test(text)
 
-/**
- * Validates the name of a service, and returns it.
- *
- * @throws {@link SecretsError} `SECRET_REACH_INVALID` if it is invalid.
- */
-export function parseService(text: string): string {
-  checkString('the name of a service', text)
-  if (isServiceName(text)) return text
-  throw new SecretsError(
-    'SECRET_REACH_INVALID',
-    'the name of a service must have 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the name',
-  )
-}
-
 function checkNames(names: readonly string[] | undefined): readonly string[] | undefined {
   if (names === undefined) return undefined
   checkArray('zones and services', names)

@@ -101,7 +101,7 @@ export interface ProcessStat {
 }
 
 /** The fields of `/proc/PID/stat` from the third on. */
-const statFields = (text: string): readonly string[] => text.slice(text.lastIndexOf(')') + 2).split(' ')
+export const statFields = (text: string): readonly string[] => text.slice(text.lastIndexOf(')') + 2).split(' ')
 
 /**
  * Parses `/proc/PID/stat`. The program's name in it is in parentheses, and may contain any character.
@@ -127,12 +127,6 @@ export const showsExitCode = (text: string): boolean => Number(statFields(text)[
 export function parseProcessorTicks(text: string): number {
   const [user = 0, system = 0] = statFields(text).slice(11, 13).map(Number)
   return user + system
-}
-
-/** Returns the process group from `/proc/PID/stat`, and whether the process has a controlling terminal. */
-export function parseProcessGroup(text: string): { readonly groupId: number; readonly hasTerminal: boolean } {
-  const [, , group, , terminal = '0'] = text === '' ? [] : statFields(text)
-  return { groupId: Number(group), hasTerminal: terminal !== '0' }
 }
 
 /** Returns the exit code from `/proc/PID/stat` of a zombie. Returns `null` for other processes, and after a signal. */

@@ -1,4 +1,5 @@
-import type { Escape } from './escapes.ts'
+/** The method by which a secret's value is escaped in a file. `none` writes it unchanged. */
+export type Escape = 'configparser' | 'ini' | 'ini-quoted' | 'json' | 'none' | 'shell' | 'url' | 'yaml'
 
 /** A position in a template at which the value of a secret is inserted, and how the value is escaped there. */
 export interface Placeholder {

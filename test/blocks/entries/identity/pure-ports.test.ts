@@ -5,7 +5,6 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { trustedTime } from '../../../../blocks/membership/src/eviction/trusted-time.ts'
 import { isOverlong } from '../../../../blocks/membership/src/renewal/overlong.ts'
 import { issuingPartsOf } from '../../../../blocks/membership/src/rotation/bundles.ts'
-import { evictionsDue } from '../../../../blocks/membership/src/rotation/stragglers.ts'
 import { comesFromRoots, isRootVouchedFor } from '../../../../blocks/membership/src/rotation/vouched-root.ts'
 import { DAY, HOUR, issuingManager } from '../../membership/support/intermediate-support.ts'
 import { verifyEvictionList } from '../../membership/support/verify-eviction-list.ts'
@@ -88,7 +87,6 @@ describe('a function as now', () => {
   it('is refused by each part that takes only a number', async () => {
     const [now, state] = [Date.now as never, { bridges: [{}], rotation: null, notAfter: 0 } as never]
     for (const call of [
-      () => evictionsDue(state, [], now),
       () => identity.evictionsFrom(state, state, now),
       () => trustedTime(0, now),
       () => issuingPartsOf(state, now),
@@ -113,7 +111,6 @@ it.each([
   const event = { type: 'node-evicted', nodeId: grant.nodeId, until: at + HOUR } as never
   expect(trustedTime(at - 1, now)).toBe(now)
   expect(identity.evictionsFrom(identity.membership.initial, event, now)).toMatchObject([{ at }])
-  expect(evictionsDue(state, [], now)).toEqual([])
   expect(issuingPartsOf(state, now).intermediates).toEqual([])
   expect(isOverlong({ notAfter: at + 48 * HOUR } as never, { lifetimeMs: HOUR, now })).toBe(true)
   const list = { clusterId: trust.clusterId, sequence: 1, base: 0, issuedAt: at, validUntil: at + HOUR, evictions: [] }

@@ -14,10 +14,10 @@ import {
   withdraw,
 } from 'leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
-import { inspectSecret, secretHasValue } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
-import { checkReach, parseService } from '../../../../packages/secrets/src/catalogue/reach.ts'
+import { inspectSecret } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { checkReach } from '../../../../packages/secrets/src/catalogue/reach.ts'
 import { checkFiles } from '../../../../packages/secrets/src/delivery/delivery-plan.ts'
-import { checkTarget, parseReference } from '../../../../packages/secrets/src/reference.ts'
+import { checkTarget } from '../../../../packages/secrets/src/reference.ts'
 import { parseSecretName } from '../../../../packages/secrets/src/secret-name.ts'
 import {
   bytesOf,
@@ -103,12 +103,9 @@ describe('a value of a wrong type from plain JavaScript', () => {
   it.each<readonly [string, (value: never) => unknown, readonly unknown[]]>([
     ['new Secret', (value) => new Secret(value), [...NOT_VALUES, [1, 2], new ArrayBuffer(2)]],
     ['Secret.copyOf', (value) => Secret.copyOf(value), NOT_BYTES],
-    ['secretHasValue', (value) => secretHasValue(state, 's1', value), NOT_BYTES],
     ['inspectSecret', (value) => inspectSecret(state, value), NOT_IDS],
     ['assignmentsOf', (value) => assignmentsOf(state, value), NOT_IDS],
     ['parseSecretName', parseSecretName, NOT_IDS],
-    ['parseService', parseService, NOT_STRINGS],
-    ['parseReference', parseReference, NOT_STRINGS],
     ['checkTarget', checkTarget, NOT_IDS],
     ['checkReach', (value) => checkReach({ services: [value] }), NOT_STRINGS],
     ['checkFiles', (value) => checkFiles('t1', [{ ...reference, name: 'a', value }]), ['a', bytesOf('a')]],
@@ -155,8 +152,10 @@ describe('a value from plain JavaScript that converts without loss', () => {
     'is taken as a value, in a command and in an event: %o',
     (value) => {
       const [event] = secretCatalogue.decide(secretCatalogue.initial, { ...create, value } as never)
+      // An update to the present value gives no event.
+      const sameValue = { ...update, id: 's2', value: Uint8Array.of(1, 2) }
       for (const stored of [event, { ...event, value }])
-        expect(secretHasValue(replay([stored]), 's2', Uint8Array.of(1, 2))).toBe(true)
+        expect(secretCatalogue.decide(replay([stored]), sameValue as never)).toEqual([])
       expect(secretCatalogue.decide(state, { ...update, value } as never)).toMatchObject([
         { value: Uint8Array.of(1, 2) },
       ])

@@ -24,7 +24,6 @@ import {
 import { tokenRegistry } from 'leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { formatSpiffeBundle } from '../../../../packages/identity/src/federation/bundle.ts'
-import { secretHasValue } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { bytesOf, createSecret, grantTask, textOf } from '../../../packages/secrets/catalogue/catalogue-driver.ts'
 import { copyData } from '../../../support/copy-data.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -198,7 +197,9 @@ describe('a journal', () => {
       /Uint8Array|99/,
     )
     await again.commit(createSecret('s2', 'other'))
-    expect(secretHasValue(again.state, 's1', bytesOf('correct horse'))).toBe(true)
+    // An update to the present value gives no event.
+    const sameValue = { type: 'update', id: 's1', value: bytesOf('correct horse'), now: Date.now() } as const
+    expect(secretCatalogue.decide(again.state, sameValue)).toEqual([])
   })
 
   it('opens a stored journal with catalogues inside a larger state', async () => {

@@ -9,7 +9,6 @@ import {
 } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { importAuthority } from '../../../../blocks/membership/src/rotation/import-authority.ts'
-import { planRotation } from '../../../../blocks/membership/src/rotation/plan.ts'
 import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
@@ -27,16 +26,7 @@ import {
   subjectKeyId,
   twinOf,
 } from '../../../packages/identity/support/forge.ts'
-import {
-  apply,
-  calm,
-  crossed,
-  founded,
-  foundedOn,
-  start,
-  type TestRoot,
-  testRoot,
-} from '../support/rotation-support.ts'
+import { apply, crossed, founded, foundedOn, start, type TestRoot, testRoot } from '../support/rotation-support.ts'
 
 const NOW = Date.UTC(2026, 11, 1)
 const EMAIL_USE = '1.3.6.1.5.5.7.3.4'
@@ -126,17 +116,13 @@ describe('a current root with a path length limit or name constraints', () => {
     [...CA, BOUND],
   ]
 
-  it('cannot cross-sign with a path length of zero or name constraints, and the plan reports it', async () => {
+  it('cannot cross-sign with a path length of zero or name constraints', async () => {
     for (const extensions of SHAPES) {
       const narrow = await variant(old, { extensions: [...extensions, subjectKeyId(old.certificate.subjectKeyId!)] })
       const state = foundedOn(narrow, NOW)
       await expect(crossed(next, narrow, NOW)).rejects.toThrowCode('AUTHORITY_UNFIT')
       refused(state, start(next, await forcedTwin(next, narrow), NOW))
-      const { blockers } = planRotation(state, { members: [], load: calm, now: NOW })
-      expect(blockers).toContainEqual({ code: 'root-vouches-for-none', fatal: true, nodes: [], until: null })
     }
-    const { blockers } = planRotation(foundedOn(old, NOW), { members: [], load: calm, now: NOW })
-    expect(blockers).toEqual([])
   })
 
   it('allows only as many CAs below it as its path length', async () => {

@@ -13,23 +13,11 @@ export { startWatchedTask } from '../../../../blocks/worker/src/processes/watche
 export { isSupervisorStop, SUPERVISOR_LAG_MS } from '../../../../blocks/worker/src/system/supervisor-stop.ts'
 export { findProgram } from '../../../../blocks/worker/src/system/system-programs.ts'
 export { createTemporaryHomes } from '../../../../blocks/worker/src/tasks/temporary-homes.ts'
-export {
-  changedSecrets,
-  grantOf,
-  inspectSecret,
-  secretHasValue,
-  secretVersions,
-  validValuesOf,
-} from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
-export { checkPlace, checkReach, parseService, reachOf } from '../../../../packages/secrets/src/catalogue/reach.ts'
+export { grantOf, inspectSecret, secretVersions } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+export { checkPlace, checkReach, reachOf } from '../../../../packages/secrets/src/catalogue/reach.ts'
 export { checkFiles } from '../../../../packages/secrets/src/delivery/delivery-plan.ts'
 export { MAX_KEPT_VALUES, MAX_LABELS, MAX_SECRET_BYTES, MAX_VERSIONS } from '../../../../packages/secrets/src/limits.ts'
 export { COMMAND, VARIABLES, WORDS } from '../../../../packages/secrets/src/node/program-rules.ts'
 export { openDiskMount, openTmpfsMount } from '../../../../packages/secrets/src/node/tmpfs/tmpfs-mount.ts'
-export {
-  DEFAULT_FILE_MODE,
-  MAX_REFERENCES,
-  MAX_TARGET_BYTES,
-  parseReference,
-} from '../../../../packages/secrets/src/reference.ts'
+export { DEFAULT_FILE_MODE, MAX_REFERENCES, MAX_TARGET_BYTES } from '../../../../packages/secrets/src/reference.ts'
 export { parseSecretName } from '../../../../packages/secrets/src/secret-name.ts'

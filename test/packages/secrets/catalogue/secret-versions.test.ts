@@ -6,12 +6,7 @@ import {
   secretCatalogue,
 } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import {
-  changedSecrets,
-  grantOf,
-  inspectSecret,
-  secretVersions,
-} from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
+import { grantOf, inspectSecret, secretVersions } from '../../../../packages/secrets/src/catalogue/catalogue-queries.ts'
 import { MAX_KEPT_VALUES, MAX_VERSIONS } from '../../../../packages/secrets/src/limits.ts'
 import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from './catalogue-driver.ts'
 
@@ -49,12 +44,9 @@ function withValues(...values: readonly string[]) {
 describe('a new value of a secret', () => {
   it('goes to every task that has the secret, and the labels keep their version', () => {
     const { run, state, given } = withValues('one')
-    const before = state()
     run(update('two!'))
     expect(given()).toEqual(['s1 2=two!'])
     expect(inspectSecret(state(), 's1')).toMatchObject({ version: 1, valueVersion: 2, sizeBytes: 4, updatedAt: 2000 })
-    expect(changedSecrets(before, state())).toEqual(['s1'])
-    expect(changedSecrets(state(), state())).toEqual([])
   })
 
   it('creates no version if it equals the current value and has the same expiry', () => {

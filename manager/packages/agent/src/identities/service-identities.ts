@@ -9,9 +9,9 @@ import {
   toPublicError,
   validateOptions,
 } from '@leastwise/contract'
-import { lend } from '@leastwise/mtls/key-file/lend.ts'
+import { parseService } from '@leastwise/contract/secrets/parse-service.ts'
 import { withCurrentCertificate } from '@leastwise/mtls/tls/login-options.ts'
-import { parseService } from '@leastwise/secrets/catalogue/reach.ts'
+import { lend } from '@leastwise/swarm/node/client/lend.ts'
 import { type CredentialCache, createCredentialCache } from './credential-cache.ts'
 import type { IdentityBundle, ServiceIdentity } from './identity-api.ts'
 import type { CredentialName, IdentityLine, IdentitySource } from './identity-source.ts'

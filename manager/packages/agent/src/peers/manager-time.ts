@@ -1,7 +1,8 @@
-import { type Clock, createDeadline, createNotifier, createStepDetector, readMonotonic } from '@leastwise/base'
+import { type Clock, createDeadline, createNotifier, readMonotonic } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
 import { type ClockSkew, certainSkewMs } from '@leastwise/membership/renewal/skew.ts'
 import { type HeldTicket, isTimeTicket, type SignerClock } from '@leastwise/peer'
+import { createStepDetector } from '@leastwise/swarm/step-detector.ts'
 
 /** How long a node that has just started waits for the manager's time. */
 const MANAGER_TIME_TIMEOUT_MS = 5000

@@ -8,8 +8,8 @@ import {
   listIdentityGrants,
   revokeIdentity,
 } from '@leastwise/contract'
+import { parseService } from '@leastwise/contract/secrets/parse-service.ts'
 import { parseZone } from '@leastwise/identity/certificate/zone.ts'
-import { parseService } from '@leastwise/secrets/catalogue/reach.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import {
   allIdentityGrants,

@@ -8,12 +8,13 @@ import {
   type SealedChange,
 } from '@leastwise/contract'
 import { parseZone } from '@leastwise/identity/certificate/zone.ts'
-import { secretByName, secretHasValue } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { secretByName } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import { checkReach, type Reach, reachOf } from '@leastwise/secrets/catalogue/reach.ts'
 import { createId } from '@leastwise/tokens/id.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
+import { secretHasValue } from '../state/secret-queries.ts'
 import type { ExternalSources } from './sources/external-sources.ts'
 import { buildSourceLabels, toExternalSecret } from './sources/sourced-secrets.ts'
 

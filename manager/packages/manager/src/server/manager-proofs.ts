@@ -1,4 +1,4 @@
-import { type Clock, createStepDetector } from '@leastwise/base'
+import { type Clock } from '@leastwise/base'
 import { type AnnounceManagerEvent, errorCodeOf } from '@leastwise/contract'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
@@ -11,6 +11,7 @@ import {
   type LastUseRecord,
   MAX_UPLOAD_AGE_MS,
 } from '@leastwise/peer'
+import { createStepDetector } from '@leastwise/swarm/step-detector.ts'
 import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'
 import type { PeerIdentifier } from '../nodes/identify.ts'
 import type { PeerAuthorization } from '../nodes/peer-authorization.ts'

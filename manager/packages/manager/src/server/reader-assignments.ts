@@ -1,10 +1,11 @@
 import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry } from '@leastwise/base'
 import { valueIdForNodeReader } from '@leastwise/contract'
 import type { AssignedSecret } from '@leastwise/secrets/assignments/assignment-set.ts'
-import { secretVersions, validValuesOf } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { indexEntriesOf, isNodeStillReadingSecret, type NodeReaderRecord } from '../state/parts/grant-book.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
+import { validValuesOf } from '../state/secret-queries.ts'
 
 export type SecretToSend = AssignedSecret & { readonly isSealed?: boolean; readonly expiresAt?: number | undefined }
 

@@ -10,8 +10,8 @@ import {
   secretInContainerEnvVarError,
   type TaskRequest,
 } from '@leastwise/contract'
+import { parseService } from '@leastwise/contract/secrets/parse-service.ts'
 import { filesOf } from '@leastwise/contract/secrets/templates/template.ts'
-import { parseService } from '@leastwise/secrets/catalogue/reach.ts'
 import { checkFiles } from '@leastwise/secrets/delivery/delivery-plan.ts'
 import { DEFAULT_FILE_MODE } from '@leastwise/secrets/reference.ts'
 import { type ExternalSecretReference, parseExternalSecretReference } from '../secrets/sources/sourced-reference.ts'

@@ -1,5 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import { type Clock, createStepDetector, readMonotonic } from '@leastwise/base'
+import { type Clock, readMonotonic } from '@leastwise/base'
+import { createStepDetector } from '@leastwise/swarm/step-detector.ts'
 import type { TicketDate } from './proof-format.ts'
 
 // A time ticket is a reading of a verifier's monotonic clock, as `VERIFIER.MILLISECONDS.MAC`. A signer dates a proof by

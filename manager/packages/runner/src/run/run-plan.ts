@@ -12,11 +12,12 @@ import {
   parseTaskTemplates,
   type TaskDefinitionRequest,
 } from '@leastwise/contract'
+import { parseReference } from '@leastwise/contract/secrets/parse-reference.ts'
+import { parseService } from '@leastwise/contract/secrets/parse-service.ts'
 import { filesOf } from '@leastwise/contract/secrets/templates/template.ts'
-import { parseService } from '@leastwise/secrets/catalogue/reach.ts'
 import { type DeliveryPlan, planDelivery } from '@leastwise/secrets/delivery/delivery-plan.ts'
 import type { FileOwner } from '@leastwise/secrets/ports.ts'
-import { DEFAULT_FILE_MODE, parseReference } from '@leastwise/secrets/reference.ts'
+import { DEFAULT_FILE_MODE } from '@leastwise/secrets/reference.ts'
 import type { Template } from '@leastwise/secrets/templates/placeholder.ts'
 
 /** What `leastwise run` starts and delivers. All of it comes from the command line, and nothing from a manager. */

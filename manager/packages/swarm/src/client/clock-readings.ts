@@ -1,6 +1,6 @@
-import { createStepDetector } from '@leastwise/base'
 import { type ClockSkew, measureSkew } from '@leastwise/membership/renewal/skew.ts'
 import type { Clock } from '../ports.ts'
+import { createStepDetector } from '../step-detector.ts'
 
 /**
  * The longest round trip for which a measurement of the manager's clock counts as exact. After a slower answer, the

@@ -1,5 +1,5 @@
-import { createStepDetector } from '@leastwise/base'
 import type { Clock } from '../ports.ts'
+import { createStepDetector } from '../step-detector.ts'
 
 /** A node reads the manager's clock again after a heartbeat whose answer has taken over a second. */
 export const CLOCK_STEP_NOTICE_DELAY_MS = 1200

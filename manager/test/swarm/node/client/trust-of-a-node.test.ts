@@ -1,9 +1,9 @@
 import { systemVerifier } from 'leastwise/identity/node'
 import type { PendingKey } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { createPendingKeyStore } from '../../../../../blocks/mtls/src/key-file/next-key.ts'
 import { testCluster } from '../../../../../test/support/test-authority.ts'
 import { validateReceivedTrustBundle } from '../../../../packages/swarm/src/client/validate-issued.ts'
+import { createPendingKeyStore } from '../../../../packages/swarm/src/node/client/pending-key-store.ts'
 import { credentialsOf } from '../../../support/swarm-server.ts'
 
 const HOUR_MS = 3_600_000

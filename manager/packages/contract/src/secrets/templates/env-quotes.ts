@@ -1,7 +1,7 @@
 import type { Secret } from '@leastwise/secrets/secret.ts'
-import { ESCAPES } from '@leastwise/secrets/templates/escapes.ts'
 import type { Placeholder, Template } from '@leastwise/secrets/templates/placeholder.ts'
 import { followsBareColon, hasTextAfterQuote, statementsOf } from './env-statements.ts'
+import { ESCAPES } from './escapes.ts'
 
 const encoder = new TextEncoder()
 /** These characters have no special meaning for Node, dotenv or a shell, with or without quotes. */

@@ -1,4 +1,4 @@
-import type { Escape } from '@leastwise/secrets/templates/escapes.ts'
+import type { Escape } from '@leastwise/secrets/templates/placeholder.ts'
 
 /** How to write a value at one placeholder: the opening quote, the escaping, and the closing quote. */
 export type Place = readonly [open: string, as: Escape, close: string]

@@ -1,9 +1,9 @@
 import { SecretsError } from '@leastwise/secrets/errors.ts'
 import { MAX_SECRET_BYTES } from '@leastwise/secrets/limits.ts'
 import { Secret } from '@leastwise/secrets/secret.ts'
-import { ESCAPES } from '@leastwise/secrets/templates/escapes.ts'
 import type { Placeholder, Template } from '@leastwise/secrets/templates/placeholder.ts'
 import { forEnvReaders } from './env-quotes.ts'
+import { ESCAPES } from './escapes.ts'
 
 const encoder = new TextEncoder()
 

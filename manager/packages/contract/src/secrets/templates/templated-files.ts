@@ -4,8 +4,8 @@ import { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { SecretReader } from '@leastwise/secrets/ports.ts'
 import { DEFAULT_FILE_MODE, type GrantReference } from '@leastwise/secrets/reference.ts'
 import type { Secret } from '@leastwise/secrets/secret.ts'
-import { ESCAPES } from '@leastwise/secrets/templates/escapes.ts'
 import type { Placeholder, Template } from '@leastwise/secrets/templates/placeholder.ts'
+import { ESCAPES } from './escapes.ts'
 import { filesOf, renderTemplate } from './template.ts'
 
 /** The secret files of a task (`references`), and the reader that provides their contents. */

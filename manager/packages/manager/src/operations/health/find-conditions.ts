@@ -2,13 +2,7 @@ import { valuesOfMap } from '@leastwise/base'
 import type { Condition } from '@leastwise/contract'
 import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
 import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
-import {
-  changedSecrets,
-  grantOf,
-  inspectSecret,
-  listSecrets,
-  secretVersions,
-} from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { grantOf, inspectSecret, listSecrets, secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { toExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { StaleSecret } from '../../secrets/sources/staleness.ts'
@@ -16,6 +10,7 @@ import type { ClusterState } from '../../state/cluster-state.ts'
 import { lastRestoreTimeOf } from '../../state/last-restore.ts'
 import { activeNodeReadersOf } from '../../state/parts/grant-book.ts'
 import { isSealedSecret } from '../../state/parts/sealed-secrets.ts'
+import { changedSecrets } from '../../state/secret-queries.ts'
 import { nodeStateOf } from '../node-answer.ts'
 
 /** How long a worker may take to connect after it has joined, or after this manager has started. */

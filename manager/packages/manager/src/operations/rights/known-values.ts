@@ -1,8 +1,9 @@
 import { randomInt } from 'node:crypto'
 import { looksLikeSetting } from '@leastwise/contract'
 import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
-import { inspectSecret, secretVersions, validValuesOf } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { inspectSecret, secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import { validValuesOf } from '../../state/secret-queries.ts'
 import { touchedSecrets } from '../../state/touched-secrets.ts'
 
 // A shorter value, such as a port or a user name, occurs in texts by chance.

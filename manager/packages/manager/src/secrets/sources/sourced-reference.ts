@@ -1,5 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { parseReference, type Reference } from '@leastwise/secrets/reference.ts'
+import { parseReference } from '@leastwise/contract/secrets/parse-reference.ts'
+import { type Reference } from '@leastwise/secrets/reference.ts'
 import { parseSecretName } from '@leastwise/secrets/secret-name.ts'
 
 /**

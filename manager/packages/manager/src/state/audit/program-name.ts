@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto'
 import { looksLikeSetting } from '@leastwise/contract'
 import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
-import { inspectSecret, secretVersions, validValuesOf } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
+import { inspectSecret, secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import type { ClusterState } from '../cluster-state.ts'
+import { validValuesOf } from '../secret-queries.ts'
 import { touchedSecrets } from '../touched-secrets.ts'
 import { reachesZone } from '../zone-contents.ts'
 

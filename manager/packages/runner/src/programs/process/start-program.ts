@@ -3,7 +3,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { checkArgument, numberRule, OBJECT, readOptions, withoutPrototype } from '@leastwise/base'
-import { parseProcessGroup } from '@leastwise/secrets/linux/proc-text.ts'
 import { WORDS } from '@leastwise/secrets/node/program-rules.ts'
 import { systemCode } from '@leastwise/secrets/node/system-error.ts'
 import { flatten, programsOf, type TaskProcess } from '@leastwise/worker/processes/process-tree.ts'
@@ -12,6 +11,7 @@ import type { RunningTask, TaskExit } from '@leastwise/worker/processes/start-ta
 import { sendSignal, startOf, systemProcesses, until } from '@leastwise/worker/processes/task-processes.ts'
 import { findProgram } from '@leastwise/worker/system/system-programs.ts'
 import { watchGroupSignals } from './group-signals.ts'
+import { parseProcessGroup } from './parse-process-group.ts'
 import { startProgramKeeper } from './program-keeper.ts'
 
 /** A program that {@link startProgram} has started. */

@@ -2,10 +2,11 @@ import type { Reference } from '@leastwise/secrets/reference.ts'
 import * as fc from 'fast-check'
 import { SecretsError } from 'leastwise/secrets'
 import { expect, it } from 'vitest'
-import { MAX_OWNER_ID, parseReference } from '../../../packages/secrets/src/reference.ts'
+import { MAX_OWNER_ID } from '../../../packages/secrets/src/reference.ts'
 import { parseSecretName } from '../../../packages/secrets/src/secret-name.ts'
-import { codePoint } from '../../support/code-point.ts'
-import vectors from '../../vectors/secrets/references.json' with { type: 'json' }
+import { codePoint } from '../../../test/support/code-point.ts'
+import vectors from '../../../test/vectors/secrets/references.json' with { type: 'json' }
+import { parseReference } from '../../packages/contract/src/secrets/parse-reference.ts'
 import { formatReference } from './format-reference.ts'
 
 const owner = fc.option(fc.integer({ min: 0, max: MAX_OWNER_ID }), { nil: null })

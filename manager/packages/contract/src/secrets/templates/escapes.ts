@@ -1,3 +1,7 @@
+// Escapes the value of a secret for each format that a template can have.
+
+import { type Escape } from '@leastwise/secrets/templates/placeholder.ts'
+
 /**
  * Escapes a value so that a parser of the format reads exactly that value, and never takes a part of it for syntax.
  *
@@ -103,9 +107,6 @@ function hasBlankEnd(value: Uint8Array): boolean {
   const ends = [0, value.findLastIndex((byte) => (byte & 0xc0) !== 0x80)]
   return ends.some((at) => /\s/.test(String.fromCodePoint(characterAt(value, at)?.character ?? 0)))
 }
-
-/** The method by which a secret's value is escaped in a file. `none` writes it unchanged. */
-export type Escape = 'configparser' | 'ini' | 'ini-quoted' | 'json' | 'none' | 'shell' | 'url' | 'yaml'
 
 export const ESCAPES: Readonly<Record<Escape, Escaper>> = {
   /** Escapes a value for a JSON string. */

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { MAX_REFERENCE_LENGTH, MAX_TARGET_BYTES, parseReference } from '../../../packages/secrets/src/reference.ts'
-import vectors from '../../vectors/secrets/references.json' with { type: 'json' }
+import { MAX_OWNER_ID, MAX_TARGET_BYTES } from '../../../packages/secrets/src/reference.ts'
+import vectors from '../../../test/vectors/secrets/references.json' with { type: 'json' }
+import { MAX_REFERENCE_LENGTH, parseReference } from '../../packages/contract/src/secrets/parse-reference.ts'
+import { parseService } from '../../packages/contract/src/secrets/parse-service.ts'
 import { formatReference } from './format-reference.ts'
 
 describe('parseReference', () => {
@@ -32,4 +34,19 @@ describe('parseReference', () => {
   it('refuses a text that is too long', () => {
     expect(() => parseReference(`source=a,target=${'x'.repeat(MAX_REFERENCE_LENGTH)}`)).toThrowCode('REFERENCE_INVALID')
   })
+
+  it('refuses a reference for its length before it is parsed', () => {
+    expect(() => parseReference('x'.repeat(MAX_REFERENCE_LENGTH))).toThrow('takes source')
+    expect(() => parseReference('x'.repeat(MAX_REFERENCE_LENGTH + 1))).toThrow('shorten it')
+  })
+
+  it('takes the highest user id, and no higher one', () => {
+    expect(parseReference(`source=a,uid=${MAX_OWNER_ID}`).uid).toBe(MAX_OWNER_ID)
+    expect(() => parseReference(`source=a,uid=${MAX_OWNER_ID + 1}`)).toThrowCode('REFERENCE_INVALID')
+  })
+})
+
+it.each([parseReference, parseService])('%o gives a TypeError for anything but a string', (parse) => {
+  for (const value of [undefined, null, 1, {}, ['db'], Buffer.from('db')])
+    expect(() => parse(value as never)).toThrow(TypeError)
 })
