@@ -24,9 +24,7 @@ export function readKey(given: GivenKey, name = 'key'): KeyObject {
   if (types.isArrayBuffer(given)) return readKey(new Uint8Array(given), name)
   if (typeof given === 'string') return keyOfFile(given, name)
   const key = types.isCryptoKey(given) && given.extractable ? KeyObject.from(given) : given
-  // The key is copied through PEM, because reading the details of a generated key can deadlock on Node 20.
-  if (types.isKeyObject(key) && key.type === 'private')
-    return keyOfFile(key.export({ format: 'pem', type: 'pkcs8' }), name)
+  if (types.isKeyObject(key) && key.type === 'private') return key
   try {
     // The key is now one of our signers, bytes, or invalid. Bytes are tried as PKCS #8 DER first, so that a stored key
     // never becomes a string, which cannot be wiped. The `catch` reads the other forms of a file.

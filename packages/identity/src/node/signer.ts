@@ -8,7 +8,6 @@ import {
   type KeyObject,
   sign,
   verify,
-  type webcrypto,
 } from 'node:crypto'
 import { checkOneOf, copyBytes } from '@leastwise/base'
 import { canSign, signatureAlgorithmOf } from '../certificate/algorithms.ts'
@@ -39,12 +38,6 @@ const HASHES: Readonly<Record<SignatureAlgorithm, string | null>> = {
 
 const privateKeys = new WeakMap<Signer, KeyObject>()
 
-// Node can also return the public key as a JWK, but its types declare only PEM and DER.
-const generatePair = generateKeyPairSync as unknown as (
-  type: 'ec' | 'ed25519',
-  options: { readonly namedCurve?: string; readonly publicKeyEncoding: { readonly format: 'jwk' } },
-) => { readonly privateKey: KeyObject; readonly publicKey: webcrypto.JsonWebKey }
-
 /**
  * Generates a new private key for a node. The default is P-256, as in Docker.
  *
@@ -60,15 +53,11 @@ const generatePair = generateKeyPairSync as unknown as (
 export function createNodeKey(keyType: NodeKeyType = 'p256'): LocalSigner {
   if (!['p256', 'p384', 'ed25519'].includes(keyType))
     throw new TypeError("keyType must be 'p256', 'p384' or 'ed25519'; for an existing key, call openSigner")
-  // The public key is requested as part of the generation. Exporting it afterwards can deadlock on Node 20: the export
-  // allocates while it holds the key's lock, and a garbage collection that frees the generation job waits for the same
-  // lock.
-  const publicKeyEncoding = { format: 'jwk' } as const
   const { privateKey, publicKey } =
     keyType === 'ed25519'
-      ? generatePair('ed25519', { publicKeyEncoding })
-      : generatePair('ec', { namedCurve: CURVES[keyType].namedCurve, publicKeyEncoding })
-  return signerOf(privateKey, encodePublicJwk(publicKey, keyType), keyType)
+      ? generateKeyPairSync('ed25519')
+      : generateKeyPairSync('ec', { namedCurve: CURVES[keyType].namedCurve })
+  return signerOf(privateKey, encodePublicJwk(publicKey.export({ format: 'jwk' }), keyType), keyType)
 }
 
 /** Accepts only PKCS #8 DER, so that a caller may store the bytes. `given-key.ts` has the public function. */
