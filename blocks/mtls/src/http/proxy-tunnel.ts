@@ -73,9 +73,8 @@ export async function openProxyTunnel(
 /**
  * Starts TLS with the server at the other end of a proxy tunnel.
  *
- * TLS gets a plain stream, and not the socket. Node fails a request with `ECONNRESET` if the socket below
- * it has unread bytes, which it takes for a forged response. On a new connection these bytes are the server's TLS
- * handshake.
+ * TLS gets a plain stream, and not the socket. Node fails a request with `ECONNRESET` if the socket below it has
+ * unread bytes, which it takes for a forged response. On a new connection these bytes are the server's TLS handshake.
  */
 export function startTlsInTunnel(socket: Socket, host: string, options: ConnectionOptions): TLSSocket {
   const stream = new Duplex({

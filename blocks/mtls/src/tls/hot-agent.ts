@@ -141,7 +141,7 @@ class IdentityAgent extends Agent {
       protocols: ['http/1.1'],
       checkServerIdentity: allChecks(this.#check, requestCheck),
     })
-    // The check may answer differently for the next request. Newer releases of Node do not keep such a connection either.
+    // The check may answer differently for the next request. Node does not keep such a connection either.
     // It is not retired at once, because Node hands a new connection to a waiting request with the event `free`.
     if (requestCheck) socket.once('secureConnect', () => this.#retired.add(socket))
     const name = this.getName(target)
