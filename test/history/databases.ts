@@ -71,7 +71,7 @@ async function onMariadb(): Promise<Database> {
 }
 
 async function onReplicaSet(): Promise<Database> {
-  const drivers = await installDriver('mongodb@6.22.0')
+  const drivers = await installDriver('mongodb@8.0.0')
   const { url, members, elect } = await startReplicaSet(createRequire(drivers))
   return { url, drivers, faults: { elect, crash: async ({ pick }) => await pick(members).crash() } }
 }
@@ -105,7 +105,7 @@ export const DATABASES: Readonly<Record<string, readonly [lack: string | null, s
   postgres: [needs('initdb', 'pgbouncer'), onPostgres],
   mariadb: [needs('mariadbd'), onMariadb],
   redis: [needs('redis-server'), async () => await onServer('redis-server', 'ioredis@6.2.0')],
-  mongodb: [needs('mongod'), async () => await onServer('mongod', 'mongodb@6.22.0')],
+  mongodb: [needs('mongod'), async () => await onServer('mongod', 'mongodb@8.0.0')],
   etcd: [LACK_FOR_ETCD, onEtcd],
   'mongodb-set': [needs('mongod'), onReplicaSet],
 }

@@ -25,7 +25,7 @@ describePeer('workers of BullMQ that claim their tasks', needs('redis-server', '
   let project: string
   beforeAll(async () => {
     project = mkdtempSync(join(tmpdir(), 'leastwise-claims-'))
-    await installPackages(project, ['bullmq@6.9.0', 'ioredis@6.2.0'])
+    await installPackages(project, ['bullmq@6.9.14', 'ioredis@6.2.0'])
     symlinkSync(join(ROOT, 'node_modules/leastwise'), join(project, 'node_modules/leastwise'))
   }, BUILD_LIMIT_MS)
   afterAll(() => rmSync(project, { recursive: true, force: true }))

@@ -56,7 +56,7 @@ const PEERS = needs('nginx', 'redis-server', 'tinyproxy', 'openssl', 'setpriv')
 describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEERS, () => {
   it('retries a job, refuses an evicted worker, and shows no secret', { timeout: 2 * BUILD_LIMIT_MS }, async () => {
     const project = tempDir()
-    await installPackages(project, ['bullmq@6.9.0', 'ioredis@6.2.0', 'ws@8.23.4'])
+    await installPackages(project, ['bullmq@6.9.14', 'ioredis@6.2.0', 'ws@8.23.4'])
     symlinkSync(
       resolve(import.meta.dirname, '../../../node_modules/leastwise'),
       join(project, 'node_modules/leastwise'),

@@ -7,7 +7,7 @@ import { describePeer, needs } from '../support/needs.ts'
 import { useProject } from '../support/store-project.ts'
 
 describePeer('mongoStore on a replica set', needs('mongod'), () => {
-  const { load } = useProject(['mongodb@6.22.0'])
+  const { load } = useProject(['mongodb@8.0.0'])
 
   it('shows an acknowledged record at a new primary that has not committed a write yet', async () => {
     const { members, primary } = await startReplicaSet(load)

@@ -147,7 +147,7 @@ describePeer('moveBlocks with MariaDB', needs('mariadbd'), () => {
 })
 
 describePeer('moveBlocks with MongoDB', needs('mongod'), () => {
-  const { load } = useProject(['mongodb@6.22.0'])
+  const { load } = useProject(['mongodb@8.0.0'])
   type Client = new (url: string) => { readonly db: (name: string) => MongoHandle; readonly close: () => Promise<void> }
   it('takes it as a target and as a source', async () => {
     const client = new (load('mongodb') as { MongoClient: Client }).MongoClient(

@@ -269,7 +269,7 @@ interface MongoClient {
 }
 
 describePeer('mongoStore', needs('mongod'), () => {
-  const { load } = useProject(['mongodb@6.22.0'])
+  const { load } = useProject(['mongodb@8.0.0'])
   let server: TestServer
   let client: MongoClient
   let count = 0

@@ -31,10 +31,10 @@ const STORES = { postgres: postgresStore, mysql: mysqlStore, sqlite: sqliteStore
 const RECORD = Buffer.from('the heron stands in the river')
 
 const { load, pathOf, buildSqlite3 } = useProject([
-  ...['pg@8.23.1', 'postgres@4.4.0', 'mysql2@3.27.0', 'better-sqlite3@13.2.0', 'sqlite3@6.0.1'],
-  ...['knex@3.3.0', 'sequelize@6.37.8', 'drizzle-orm@0.45.4', 'typeorm@1.1.4', 'kysely@0.28.21'],
-  ...['@prisma/adapter-pg@7.10.1', 'mongoose@9.13.7', 'redis@6.4.0', 'ioredis@6.2.0'],
-  ...['@types/better-sqlite3@9.6.0', '@types/node@22.20.8'],
+  ...['pg@8.23.1', 'postgres@4.4.0', 'mysql2@3.27.0', 'better-sqlite3@13.3.0', 'sqlite3@6.0.1'],
+  ...['knex@3.3.0', 'sequelize@6.37.8', 'drizzle-orm@0.45.4', 'typeorm@1.1.4', 'kysely@0.29.10'],
+  ...['@prisma/adapter-pg@7.10.1', 'mongodb@8.0.0', 'mongoose@9.15.2', 'redis@6.4.0', 'ioredis@6.2.0'],
+  ...['@types/better-sqlite3@9.6.0', '@types/node@26.6.13'],
 ])
 
 async function openLibrary(open: OpenLibrary, place: string, lines: string[] = []): Promise<Library> {

@@ -382,7 +382,7 @@ describePeer('mongoStore on a single server', needs('mongod'), () => {
     readonly db: MongoHandle & { readonly admin: () => { readonly command: Call } }
     readonly getClient: () => { readonly on: (event: string, listener: (sent: { command: object }) => void) => void }
   }
-  const { load } = useProject(['mongoose@9.13.7'])
+  const { load } = useProject(['mongoose@9.15.2'])
   let server: TestServer
   beforeAll(async () => {
     server = await startServer('mongod', '--setParameter', 'enableTestCommands=1')

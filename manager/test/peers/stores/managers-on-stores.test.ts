@@ -106,7 +106,7 @@ interface MongoClient {
 }
 
 describePeer('mongoStore', needs('mongod'), () => {
-  const { load } = useProject(['mongodb@6.22.0'])
+  const { load } = useProject(['mongodb@8.0.0'])
 
   it('serves two managers, also with the option promoteBuffers', async () => {
     const server = await startServer('mongod')
