@@ -8,7 +8,13 @@ import { createSecureContext, type PeerCertificate, type SecureContext, type TLS
 import { checkNotPolluted, copySettings, OBJECT, optional, type Rules, readOptions, STRING } from '@leastwise/base'
 import { onDrainNotice } from './drain-session.ts'
 import type { Dialer, HotTls } from './hot-tls-types.ts'
-import { type GrpcCredentials, onGrpcSession, replaceGrpcHandshake, watchGrpcCall } from './private-fields.ts'
+import {
+  type GrpcCredentials,
+  hideKeyOfContext,
+  onGrpcSession,
+  replaceGrpcHandshake,
+  watchGrpcCall,
+} from './private-fields.ts'
 import type { ManagerServerName } from './tls-options.ts'
 import { SERVER_NAME } from './tls-rules.ts'
 import { whenAdmitted } from './when-admitted.ts'
@@ -141,7 +147,7 @@ function openChannel<Channel extends GrpcChannel>(
   // Only the built-in handshake calls this check. That handshake would skip the checks of `hot`, so it has to fail.
   const verify = { checkServerIdentity: () => new Error('this version of @grpc/grpc-js is not supported') }
   // Each channel has a context of its own, because equal credentials would share connections.
-  const context = createSecureContext(hot.clientOptions(servername))
+  const context = hideKeyOfContext(createSecureContext(hot.clientOptions(servername)))
   const credentials = grpc.credentials.createFromSecureContext(context, verify)
   // Our own handshake replaces that of gRPC, so that `hot` checks and tracks the connection.
   replaceGrpcHandshake(credentials, async (tcpSocket) => {

@@ -6,6 +6,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions, typ
 import { pemForTls } from './given-identity.ts'
 import { hiddenKey } from './hidden-key.ts'
 import { type ManagerTrust, managerCheck } from './manager-check.ts'
+import { hideKeyOfContext } from './private-fields.ts'
 import { withSettings } from './stock-settings.ts'
 import { secureContextOptions, type TlsIdentity } from './tls-options.ts'
 
@@ -113,8 +114,8 @@ export function presentIdentity(identity: TlsIdentity, managers: ManagerTrust): 
     },
     contextFor: (settings) => {
       const hasOwnSettings = Object.keys(settings).length > 0
-      if (hasOwnSettings) return createSecureContext(withSettings(context, settings))
-      sharedContext ??= createSecureContext(withSettings(context, {}))
+      if (hasOwnSettings) return hideKeyOfContext(createSecureContext(withSettings(context, settings)))
+      sharedContext ??= hideKeyOfContext(createSecureContext(withSettings(context, {})))
       return sharedContext
     },
     update: (nextIdentity) => {

@@ -76,11 +76,25 @@ export function onGrpcSession(socket: Socket, listener: (session: Http2Session) 
 /** Returns the option `sessionIdContext` with which a server was created. */
 export const sessionIdContextOf = (server: Server): unknown => Reflect.get(server, 'sessionIdContext')
 
+/** Keeps the private key of a context out of logs. Deno stores it as text in the context, which each socket reaches. */
+export function hideKeyOfContext<Context>(secureContext: Context): Context {
+  const context = Object(memberOf(secureContext, 'context')) as object
+  if (!Object.hasOwn(context, 'key')) return secureContext
+  const key = memberOf(context, 'key')
+  // Deno copies the context for each connection, so the key must stay enumerable. `inspect` calls no getter.
+  Object.defineProperties(context, {
+    key: { enumerable: true, get: () => key },
+    toJSON: { configurable: true, value: () => ({}) },
+  })
+  return secureContext
+}
+
 /**
  * Keeps a server's private key out of logs. Node stores it as `server.key`, which each request and socket reaches. A
  * server of HTTP/2 also has it in a copy of its options. Both stay readable.
  */
 export function hideKeyOf(server: object): void {
+  hideKeyOfContext(memberOf(server, '_sharedCreds'))
   for (const holder of [server, memberOf(server, 'options')]) {
     if (!Object.hasOwn(Object(holder) as object, 'key')) continue
     // `%o` prints properties that are not enumerable too, but it calls no getter.
@@ -121,6 +135,10 @@ function memberOf(holder: unknown, name: string): unknown {
   const symbol = Object.getOwnPropertySymbols(object).find(({ description }) => description === name)
   return Reflect.get(object, symbol ?? name)
 }
+
+/** Returns the options that `tls.connect` was called with, or an empty object. */
+export const connectOptionsOf = (socket: TLSSocket): Readonly<Record<string, unknown>> =>
+  Object(memberOf(socket, 'connect-options')) as Record<string, unknown>
 
 /** The chain of private members that leads from a TLS socket to the stream below it. Each runtime has its own. */
 const STREAM_PATH =

@@ -3,29 +3,9 @@ import { once } from 'node:events'
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { COMMANDS, environmentIn, type Runtime } from '../../../../test/peers/support/runtimes.ts'
 
-const BUN = `@oven/bun-linux-${process.arch === 'x64' ? 'x64' : 'aarch64'}`
-const DENO = `@deno/linux-${process.arch}-glibc`
-
-/** The packages of npm that have the two runtimes. */
-export const RUNTIME_PACKAGES: readonly string[] = [`${BUN}@1.5.0`, `${DENO}@2.9.10`]
-
-export const COMMANDS = {
-  Node: [process.execPath],
-  Bun: [`node_modules/${BUN}/bin/bun`, '--no-install'],
-  Deno: [`node_modules/${DENO}/deno`, 'run', '--allow-all'],
-} as const
-
-export type Runtime = keyof typeof COMMANDS
-
-/** Neither runtime may call home, or write outside the project. */
-export const environmentIn = (project: string): NodeJS.ProcessEnv => ({
-  PATH: '/usr/bin:/bin',
-  HOME: project,
-  DENO_DIR: join(project, 'deno'),
-  DENO_NO_UPDATE_CHECK: '1',
-  DO_NOT_TRACK: '1',
-})
+export { COMMANDS, environmentIn, RUNTIME_PACKAGES, type Runtime } from '../../../../test/peers/support/runtimes.ts'
 
 /** A process that runs `in-runtime.mjs`. */
 export interface RuntimeHost {

@@ -8,6 +8,7 @@ import { type HotTls, hotGrpcChannel, hotTls, serveGrpc } from 'leastwise/identi
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import {
   hideKeyOf,
+  hideKeyOfContext,
   serverOf,
   sessionIdContextOf,
   sessionOf,
@@ -162,4 +163,10 @@ it.each([
   server.setSecureContext(options)
   expect(format('%o', server)).not.toContain('PRIVATE KEY')
   expect(Reflect.get(server, 'key')).toBe(options.key)
+})
+
+it('a context as Deno makes it keeps its key for a copy, and shows it to no logger', () => {
+  const secureContext = hideKeyOfContext(hideKeyOfContext({ context: { key: 'PRIVATE KEY' } }))
+  expect({ ...secureContext.context }).toEqual({ key: 'PRIVATE KEY' })
+  expect(format('%o %j', secureContext, secureContext)).not.toContain('PRIVATE KEY')
 })

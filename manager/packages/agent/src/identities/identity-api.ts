@@ -39,6 +39,9 @@ export interface ServiceIdentity {
    * them for each connection follows the renewals. They are empty while the grant is revoked, and after the node has
    * ended. `key` is a `Buffer` that hides itself from logs and JSON, so call `key.toString()` for its text.
    *
+   * With `ca`, the result also has a `secureContext`, by which even a copy of it follows the renewals. TLS then ignores a
+   * setting such as `crl` that is added to a copy, so put each one into `options`.
+   *
    * Node does not check the server of a kept connection. So give an HTTPS request `agent: false`.
    *
    * @throws the errors of `jwt`, if the service has no valid certificate.

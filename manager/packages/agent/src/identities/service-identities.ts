@@ -10,7 +10,7 @@ import {
   validateOptions,
 } from '@leastwise/contract'
 import { parseService } from '@leastwise/contract/secrets/parse-service.ts'
-import { withCurrentCertificate } from '@leastwise/mtls/tls/login-options.ts'
+import { followCertificate } from '@leastwise/mtls/tls/login-options.ts'
 import { lend } from '@leastwise/swarm/node/client/lend.ts'
 import { type CredentialCache, createCredentialCache } from './credential-cache.ts'
 import type { IdentityBundle, ServiceIdentity } from './identity-api.ts'
@@ -79,6 +79,10 @@ async function keepRenewed({ line, cache, view, announce }: IdentityParts, name:
 
 function createServiceIdentity(parts: IdentityParts, name: CredentialName, spiffeId: string): ServiceIdentity {
   const { line, cache } = parts
+  const withCurrentCertificate = followCertificate(() => {
+    const credential = cache.last(name)
+    return credential && { cert: credential.text, key: credential.key }
+  })
   return {
     spiffeId,
     get bundle() {
@@ -94,10 +98,7 @@ function createServiceIdentity(parts: IdentityParts, name: CredentialName, spiff
     tls: <Options extends object>(options: Options = {} as Options) => {
       line.closed.throwIfAborted()
       if (cache.valid(name) === null) throw cache.isGranted(name) ? unreachableError() : notGrantedError(name)
-      return withCurrentCertificate(options, () => {
-        const credential = cache.last(name)
-        return credential && { cert: credential.text, key: credential.key }
-      })
+      return withCurrentCertificate(options)
     },
     watch: (options = {}) => {
       const { signal } = validateOptions('identity.watch', options, { signal: 'an AbortSignal?' })
