@@ -28,7 +28,7 @@ const CALLS = {
 export const UNITS = {
   'X.509': /^identity\//,
   'join, renewal, mTLS':
-    /^(machine|mtls|server\/src\/protocol|identity\/src\/(node|renewal)|membership\/src\/renewal)\//,
+    /^(machine|mtls|protocol|server\/src\/links|identity\/src\/(node|renewal)|membership\/src\/renewal)\//,
   'CA, revocation, root rotation':
     /^(server\/src\/(ca\/|open-ca)|external\/src\/ca\/cross-sign|membership\/src\/(?!renewal))/,
   'join tokens': /^(tokens\/|server\/src\/(tokens\/|open-join-tokens))/,
