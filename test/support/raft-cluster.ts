@@ -72,6 +72,9 @@ export function buildRaftExample(): void {
   afterAll(() => rmSync(built, { recursive: true }))
 }
 
+export const importBuilt = async <Module>(name: string): Promise<Module> =>
+  (await import(join(built, `${name}.js`))) as Module
+
 function startRun(cwd: string, [program, ...args]: readonly string[], settings: Settings): Run {
   const env = { PATH: process.env['PATH'], ...settings }
   const child = spawn(process.execPath, [join(built, `${program}.js`), ...args], { cwd, env })
@@ -138,9 +141,9 @@ async function startRelay(port: number): Promise<Pick<Member, 'cutOff' | 'limitR
 async function createMachine({ root, spawn: spawnProgram }: Cluster, name: string): Promise<Member> {
   const [raftPort, workerPort] = [await freePort(), await freePort()]
   const own = { NODE_NAME: name, RAFT_PORT: `${raftPort}`, WORKER_PORT: `${workerPort}` }
-  const { askMember } = (await import(join(built, 'admin-client.js'))) as {
+  const { askMember } = await importBuilt<{
     readonly askMember: <Answer>(socketPath: string, args: string[]) => Promise<Answer>
-  }
+  }>('admin-client')
   const member: Member = {
     ...(await startRelay(raftPort)),
     name,
