@@ -1,4 +1,4 @@
-// The request on which a member of `examples/raft` receives the messages of another one.
+// The messages between two members of `examples/raft`.
 import { once } from 'node:events'
 import { request, type Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -62,4 +62,24 @@ it('closes the connection at a line that is not JSON', async () => {
   outgoing.write('1\n{\n2\n')
   await once(outgoing, 'error')
   expect(received).toEqual([1])
+})
+
+it('drops a message that adds nothing, but never two of a kind in a row', async () => {
+  const { MessageType } = await importBuilt<{ MessageType: Record<string, number> }>('library')
+  const { createRepetitionCheck } = await importBuilt<{
+    createRepetitionCheck: () => (message: object) => boolean
+  }>('repetitions')
+  const sent = (messages: readonly object[]): readonly object[] => {
+    const isRepetition = createRepetitionCheck()
+    return messages.filter((message) => !isRepetition(message))
+  }
+
+  const tick = { type: MessageType['MsgHeartbeat'], context: null }
+  const read = { ...tick, context: 'a read' }
+  expect(sent([tick, tick, read, read, tick, tick])).toEqual([tick, tick, read, read, tick])
+
+  const receipt = { type: MessageType['MsgAppResp'], term: 2, index: 7, reject: false }
+  expect(sent([receipt, receipt, receipt])).toEqual([receipt, receipt])
+  const news = [receipt, { ...receipt, reject: true }, { ...receipt, term: 3 }, { ...receipt, term: 3, index: 8 }]
+  expect(sent(news)).toEqual(news)
 })
