@@ -45,6 +45,8 @@ export interface FleetSide extends AsyncDisposable {
   readonly task: WorkerCall
   /** Stores a secret, grants it, takes it back, and removes it, with four requests on an open connection. */
   readonly job: (name: string, value: string) => Promise<void>
+  /** Gives a worker services. Returns a function that certifies a key for one of them, on the worker's connection. */
+  readonly addServices: (at: number, count: number) => Promise<(position: number, key: Key) => Promise<unknown>>
   /** Starts a task that keeps running. */
   readonly assign?: WorkerCall
   /** Makes one request of an idle worker. */

@@ -17,6 +17,7 @@ interface VaultResponse {
 const NEW_CERTIFICATE =
   'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.pem -subj /CN=vault -addext subjectAltName=DNS:swarm-manager'
 const POLICY = `path "pki/sign/node" { capabilities = ["update"] }
+path "pki/sign/service" { capabilities = ["update"] }
 path "kv/*" { capabilities = ["read"] }
 path "auth/token/revoke-self" { capabilities = ["update"] }`
 const SIGN = 'POST /v1/pki/sign/node'
@@ -63,6 +64,13 @@ async function startVault(cwd: string) {
     await admin('pki/root/generate/internal', { common_name: 'root', key_type: 'ec', ttl: '700h' })
   ).data
   await admin('pki/roles/node', { allow_any_name: true, key_type: 'ec', ttl: '24h', use_csr_common_name: false })
+  const serviceNames = {
+    allow_any_name: true,
+    allowed_uri_sans: 'spiffe://*',
+    use_csr_common_name: false,
+    use_csr_sans: false,
+  }
+  await admin('pki/roles/service', { ...serviceNames, key_type: 'ec', ttl: '1h', no_store: true })
   await admin('sys/policies/acl/node', { policy: POLICY })
   await admin('sys/auth/cert', { type: 'cert' })
   await admin('auth/cert/certs/node', { certificate, token_policies: ['node'], token_no_default_policy: true })
@@ -107,6 +115,13 @@ export async function startVaultSide(directory: string, keys: readonly Key[]): P
       workers[at] = { client, token: auth.client_token }
     },
     renew: async (at, { csr }) => await workers[at]!.client.sendLast(SIGN, request(at, csr), workers[at]!.token),
+    addServices: async (at) => {
+      const { client, token } = workers[at]!
+      return await Promise.resolve(async (position: number, { csr }: Key) => {
+        const names = { common_name: `service-${position}`, uri_sans: `spiffe://cluster/service/service-${position}` }
+        return await client.send('POST /v1/pki/sign/service', { csr, ...names }, token)
+      })
+    },
     job: async (name, value) => {
       await admin(`kv/${name}`, { value })
       await admin('auth/token/revoke', { token: await createToken() })

@@ -5,6 +5,7 @@ import { bootstrapCa, joinWorkers, renewCertificate } from './identity-steps.ts'
 import { changeSecret, deliverSecret, evictWorker } from './job-steps.ts'
 import { printHeading } from './print.ts'
 import { allErrorOutput, cleanUp } from './processes.ts'
+import { callBetweenServices } from './service-steps.ts'
 import { compromiseServer } from './signed-steps.ts'
 import { killServer, searchDirectories } from './storage-steps.ts'
 
@@ -13,8 +14,9 @@ and three workers, each in its own process. A line with > is a call that you
 would write. The other lines show what came of it in this run.`
 
 const WITHOUT_TMPFS = `
-Not shown: running jobs, and their secrets as files. They need Linux with a
-tmpfs. To develop without one, see docs/guides/programs.md#develop-on-a-laptop.`
+Not shown: running jobs and services, and their secrets as files. They need
+Linux with a tmpfs. To develop without one, see
+docs/guides/programs.md#develop-on-a-laptop.`
 
 const WITHOUT_ISOLATION = `
 Not shown: the isolation of jobs, which ran as plain child processes here.
@@ -70,6 +72,11 @@ async function runDemo(): Promise<void> {
   if (canIsolate) {
     printHeading('7. An attacker has the server, and a worker runs only signed jobs')
     await compromiseServer(demo)
+  }
+
+  if (hasTmpfs) {
+    printHeading('8. Three services share a worker, and only web may call billing')
+    await callBetweenServices()
   }
 
   if (!hasTmpfs) console.log(WITHOUT_TMPFS)

@@ -53,6 +53,7 @@ entry('a CA', async ({ identity, canary, together, runsAs, fails }) => {
     await fails(() => ca.sign(worker.csr.pem, grant))
   })
   await ca.signHost(worker.csr.der, { hosts: ['shop.test'] })
+  await ca.serviceBundle()
   await ca.evictedNodes()
   await ca.evictions()
   await ca.crl({ lifetimeMs: HOUR_MS })
