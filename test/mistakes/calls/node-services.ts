@@ -54,7 +54,7 @@ entry('a service that calls itself', async ({ identity, log, fails }) => {
     }),
   )
   for (const _ of [1, 2]) expect(await isServed(at, service.clientOptions({ ...wanted }))).toBe(true)
-  expect(await isServed(at, service.clientOptions({ ...wanted, zone: 'ops' }))).toBe(false)
+  await fails(async () => await isServed(at, service.clientOptions({ ...wanted, zone: 'ops' })))
   const dispatcher = service.dispatcher(undici, { ...wanted })
   log('response', await undici.fetch(`https://127.0.0.1:${at}`, { dispatcher: raw(dispatcher) }))
   service.tls({ ca: ca.trustBundle })
