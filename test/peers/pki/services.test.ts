@@ -1,18 +1,22 @@
-// nginx with the settings of docs/guides/services.md, and clients that know nothing of Leastwise.
+// nginx with the settings of docs/guides/services.md, clients that know nothing of Leastwise, and PostgreSQL.
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { Agent } from 'node:https'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { expect, it } from 'vitest'
-import { call, filesOf, openReplica, openWorker } from '../../blocks/machine/services/support.ts'
+import pg from 'pg'
+import { expect, it, onTestFinished } from 'vitest'
+import { call, filesOf, openReplica, openWorker, serviceOf } from '../../blocks/machine/services/support.ts'
 import { blocks } from '../../docs/blocks.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { freePort } from '../support/free-port.ts'
 import { describePeer, needs } from '../support/needs.ts'
+import { startPostgres } from '../support/postgres.ts'
+import { createNginxCertificate } from '../support/web-proxies.ts'
 
 const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/guides/services.md'), 'utf8')
-const SCRIPT = blocks(PAGE).find(({ flags }) => flags.includes('nginx.sh'))!.text
+const SCRIPT = blocks(PAGE).find(({ flags }) => flags.includes('nginx/start.sh'))!.text
 const HELLO = 'hello from nginx'
 
 describePeer('a service behind nginx', needs('root', 'nginx', 'curl', 'openssl'), () => {
@@ -50,5 +54,41 @@ describePeer('a service behind nginx', needs('root', 'nginx', 'curl', 'openssl')
     await expect(curl(web, 'ledger')).rejects.toThrow('ledger')
     const strictCheck = ['verify', '-x509_strict', '-CAfile', 'service-ca.pem', 'service.pem']
     expect(await runIn(web.directory, 'openssl', strictCheck)).toContain('OK')
+  })
+})
+
+describePeer('a service at PostgreSQL', needs('initdb', 'openssl'), () => {
+  it('logs in with its name as the user, also after a rotation with the old bundle, and no node does', async () => {
+    const replica = await openReplica()
+    const worker = await openWorker(replica)
+    // The database has the user `app`.
+    const task = await worker.start('app')
+    const [app, blog] = [await serviceOf(task), await serviceOf(await worker.start('blog'))]
+    const [directory, postgres] = [tempDir(), await startPostgres()]
+    onTestFinished(postgres.close)
+    const trust = { ca: readFileSync(await createNginxCertificate(directory), 'utf8'), host: '127.0.0.1' }
+    const { url } = await postgres.createDatabase()
+    await postgres.configure({
+      'server.crt': trust.ca,
+      'server.key': readFileSync(join(directory, 'nginx.key'), 'utf8'),
+      'services.pem': await replica.ca.serviceBundle(),
+      'postgresql.auto.conf': "ssl = on\nssl_ca_file = 'services.pem'\n",
+      'pg_hba.conf': 'hostssl all all 127.0.0.1/32 cert\nhostnossl all all 127.0.0.1/32 trust\n',
+    })
+    const logIn = async (ssl: object): Promise<string | undefined> => {
+      const pool = new pg.Pool({ connectionString: url, ssl })
+      const query = 'SELECT issuer_dn AS issuer FROM pg_stat_ssl WHERE pid = pg_backend_pid()'
+      return (await pool.query<{ issuer: string }>(query).finally(() => pool.end())).rows[0]?.issuer
+    }
+    const login = app.tls(trust)
+    const firstIssuer = await until('TLS in PostgreSQL', async () => await logIn(login).catch(() => null))
+    await expect(logIn(blog.tls(trust))).rejects.toThrow('certificate authentication failed')
+    await expect(logIn(worker.identity.tls(trust))).rejects.toThrow(/unknown ca|ECONNRESET|EPIPE|terminated/)
+
+    await replica.ca.rotateRoot()
+    await until('the end of the rotation', () => replica.ca.nextRoot === null)
+    const bundle = await replica.ca.serviceBundle()
+    await until('the renewal', () => filesOf(task).ca === bundle && login.cert === filesOf(task).cert)
+    expect(await logIn(login)).not.toBe(firstIssuer)
   })
 })

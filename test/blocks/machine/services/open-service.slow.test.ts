@@ -68,7 +68,7 @@ describe('openService', requires('tmpfs'), () => {
       expect(() => service.peerOf({}, wrong(wanted))).toThrow(/^service\.peerOf(?!: give a request)/)
     }
     for (const argument of [BILLING, {}, undefined])
-      expect(() => Reflect.apply(service.serverOptions, service, [argument])).toThrow(TypeError)
+      expect(() => void Reflect.apply(service.serverOptions, service, [argument])).toThrow(TypeError)
 
     const url = await serveAs(service)
     const asCopy = { ...filesOf(task), servername: 'billing' }

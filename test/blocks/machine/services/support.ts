@@ -25,7 +25,10 @@ import { ask, closedAtEnd, listen, newCsr } from '../support.ts'
 
 export const newStorage = () => ({ store: memoryStore(), unlockKey: generateUnlockKey() })
 
-export async function openReplica(storage = newStorage(), caOptions: Partial<CaOptions> = {}) {
+export async function openReplica(
+  storage = newStorage(),
+  caOptions: Omit<Partial<CaOptions>, 'directory' | 'waitForDirectoryMs'> = {},
+) {
   const events: BlockEvent[] = []
   const shared = { ...storage, onEvent: (event: BlockEvent) => void events.push(event) }
   const ca = closedAtEnd(await openCa({ ...caOptions, ...shared }))
@@ -98,7 +101,9 @@ export async function serveAs(service: OpenService, ...wanted: [] | [{ service: 
 
 /** Sends a request, by default on a new connection. Returns the body, or `failed` with the code of the error. */
 export const call = async (url: string, options: RequestOptions, body?: string): Promise<string> =>
-  await ask(url, { agent: false, ...options }, body).catch((error: { code: string }) => `failed ${error.code}`)
+  await ask(url, { agent: false, ...options }, body).catch(
+    (error: unknown) => `failed ${(error as { code: string }).code}`,
+  )
 
 /** Opens a response that never ends. Returns a function that says whether it was cut. */
 export async function openStream(url: string, options: RequestOptions): Promise<() => boolean> {
@@ -134,9 +139,9 @@ export async function requestService(replica: Replica, node: Node, grant: string
 export function keyService() {
   const key = createNodeKey()
   const hooks = { before: (): unknown => undefined }
-  const sign: Signer['sign'] = async (data, ...rest) => {
+  const sign: Signer['sign'] = async (data) => {
     if (Buffer.from(data).includes('/service/')) await hooks.before()
-    return await key.sign(data, ...rest)
+    return key.sign(data)
   }
   return { hooks, key: { keyType: key.keyType, publicKey: key.publicKey, sign } satisfies Signer }
 }

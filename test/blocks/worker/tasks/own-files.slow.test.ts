@@ -143,7 +143,7 @@ describe('the option files on a full tmpfs without root', requires('tmpfs'), () 
     const report = vi.fn<(error: unknown) => void>()
     const files = createTaskFiles({
       placed,
-      withValues: async (use) => await use({ db: 'one' }),
+      withValues: async (use) => await use(new Map([['db', 'one']])),
       place: async () => await Promise.reject(new SecretsError('MOUNT_FULL', 'full')),
       clock,
       signal: stop.signal,
