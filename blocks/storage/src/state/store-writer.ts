@@ -8,7 +8,7 @@
 
 import { pause } from '@leastwise/base/node/pauses.ts'
 import type { Block } from '../block/open-block.ts'
-import { isStoreFull } from '../stores/failure-reason.ts'
+import { isRecordTooLarge, isStoreFull } from '../stores/failure-reason.ts'
 import type { PartedStore } from './record-parts.ts'
 import { type LastRecord, lastPositionOf, type StoreReader } from './store-reader.ts'
 import { type SealedRecord, sealEvents, tagOf, tagOfTrimmed } from './store-records.ts'
@@ -29,7 +29,7 @@ type RaceResult = 'done' | 'overtaken'
 export type WriteResult = RaceResult | 'too-large'
 
 export interface WriteOptions {
-  /** Whether to test if a large record has failed for its size. Without it, no result is `too-large`. */
+  /** Whether to test if a large record has failed for its size. Without it, only a store that says so gives `too-large`. */
   readonly probesSizeLimit: boolean
 }
 
@@ -179,6 +179,11 @@ async function write<State>(
   const attempt = await append(writer, nextRecord, state)
   if (attempt.result === 'unknown') return settleUnknown(writer, nextRecord)
   if (attempt.result !== 'failed') return attempt.result
+  // A store that names the reason needs no probe. The first record of a state has no second attempt.
+  if (isOversized && nextRecord.index > 0 && isRecordTooLarge(attempt.error)) {
+    writer.store.useParts()
+    return 'too-large'
+  }
   const isTooLarge = probesSizeLimit && isOversized && (await wasTooLarge(writer, attempt))
   if (!isTooLarge) throw attempt.error
 

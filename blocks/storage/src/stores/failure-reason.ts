@@ -81,8 +81,12 @@ export const isStoreFull = (error: unknown): boolean =>
       FULL_CODES.test(errorCodeOf(failure) ?? String((failure as Failure).code)) || FULL_PHRASES.test(wordsOf(failure)),
   )
 
+/** Whether a ready-made store has refused a record for its size, without sending it. */
+export const isRecordTooLarge = (error: unknown): boolean =>
+  chainOf(error).some((failure) => errorCodeOf(failure) === 'ENTRY_TOO_LARGE')
+
 /** Whether the database has refused a write as full, read-only or denied. The record then cannot arrive later. */
 export function isRefusedWrite(error: unknown): boolean {
   const words = wordsOf(chainOf(error).at(-1))
-  return isStoreFull(error) || (REFUSED.test(words) && !UNANSWERED.test(words))
+  return isStoreFull(error) || isRecordTooLarge(error) || (REFUSED.test(words) && !UNANSWERED.test(words))
 }

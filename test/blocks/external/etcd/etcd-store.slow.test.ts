@@ -1,8 +1,10 @@
 import { checkStore, openCa } from 'leastwise/identity/node'
 import { allowClearText, type EtcdClient, etcdClient, etcdStore } from 'leastwise/stores'
+import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EtcdLogError, type EtcdLogErrorCode } from '../../../../blocks/external/src/etcd/errors.ts'
 import type { KeyRange, KeyValue } from '../../../../blocks/external/src/etcd/etcd.ts'
+import { newCsr, newGrant } from '../../machine/support.ts'
 
 const refusal = (code: EtcdLogErrorCode) => new EtcdLogError(code, 'refused')
 
@@ -69,7 +71,23 @@ describe('etcdStore', () => {
 
   it('refuses a record that could make a page too large', async () => {
     const { store } = await filled([])
-    await expect(store.append('a', 0, new Uint8Array(2 ** 20 + 1))).rejects.toThrowCode('ETCD_REFUSED')
+    await expect(store.append('a', 0, new Uint8Array(2 ** 20 + 1))).rejects.toThrowCode('ENTRY_TOO_LARGE')
+  })
+
+  it('takes a state that outgrows a record in parts, without a warning', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => warn.mockRestore())
+    const { etcd, values } = fakeEtcd()
+    const options = { store: etcdStore(etcd), unlockKey: generateUnlockKey() }
+    await using ca = await openCa(options)
+    const csr = await newCsr()
+    const hasParts = () => values.values().some((value) => Buffer.from(value.subarray(0, 30)).includes(' part '))
+    let nodeCount = 0
+    for (; !hasParts(); nodeCount += 100)
+      await Promise.all(Array.from({ length: 100 }, async () => await ca.sign(csr, newGrant())))
+    await using reopened = await openCa(options)
+    expect(await reopened.nodes()).toHaveLength(nodeCount)
+    expect(warn).not.toHaveBeenCalled()
   })
 
   it('gives no gap if a trim comes between two pages', async () => {
