@@ -104,7 +104,6 @@ describe.each(CALLERS)('HTTP/2 resource use of %s', (caller) => {
     }
     expect((await heldBytes()) - heldBefore).toBeLessThan(HELD_BYTES)
     for (const peer of peers) peer.leave()
-    // With Node 20, `node:http2` does not notice that such a peer has gone.
-    if (caller !== 'a member at node:http2') await until('all calls end', () => running === 0)
+    await until('all calls end', () => running === 0)
   })
 })

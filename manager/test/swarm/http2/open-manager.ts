@@ -9,7 +9,7 @@ import { callOf, greetedPeer, numbers, WINDOW_UPDATE } from './raw-peer.ts'
 
 /** Who calls. All are answered alike where they may call; a host may also serve on `node:http2`. */
 export const CALLERS = ['a member', 'a stranger', 'a member at node:http2'] as const
-export type Caller = (typeof CALLERS)[number]
+export type Caller = (typeof CALLERS)[number] | 'a stranger at node:http2'
 
 /** Asks once, is answered once. */
 export const BUNDLE = '/docker.swarmkit.v1.CA/GetRootCACertificate'
@@ -33,7 +33,7 @@ export interface OpenManager extends RunningManager {
 export async function openManager(caller: Caller): Promise<OpenManager> {
   const published: number[] = []
   const running = await startManager({
-    isHttp2: caller === 'a member at node:http2',
+    isHttp2: caller.endsWith('at node:http2'),
     openRoutes: (router) => {
       router.service(Metadata, {
         fetch: async function* ({ name }, { signal }) {
@@ -57,7 +57,7 @@ export async function openManager(caller: Caller): Promise<OpenManager> {
     },
   })
   const optionsOfOne = async (): Promise<ConnectionOptions> => {
-    if (caller === 'a stranger') return { ALPNProtocols: ['h2'] }
+    if (caller.startsWith('a stranger')) return { ALPNProtocols: ['h2'] }
     const { privateKey, certificateChain, trustBundle } = await running.member()
     return clientContextOptions({ privateKey, certificateChain, trustBundle: Buffer.from(trustBundle).toString() })
   }

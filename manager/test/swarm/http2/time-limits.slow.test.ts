@@ -1,4 +1,4 @@
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { block, frame } from '../../../../test/support/broken-frames.ts'
@@ -78,45 +78,78 @@ describe.each(['a member', 'a member at node:http2'] as const)('the TLS handshak
   })
 })
 
-describe.each(['a member', 'a stranger'] as const)('the timeout for the first request of %s', (caller) => {
-  it('closes a connection that sends no valid request within 10 s, even if other frames arrive', async () => {
-    const manager = await managerWithTimers(caller)
-    const peer = await greetedPeer(manager.port, manager.options)
-    vi.advanceTimersByTime(9999)
-    peer.send(frame(SETTINGS, 0, 0), frame(HEADERS, END_HEADERS, 1, block([['X', '']])), frame(DATA, 0, 1, HELLO))
-    expect(await isServed(peer)).toBe(true)
-    vi.advanceTimersByTime(1)
-    expect(await isServed(peer)).toBe(false)
-  })
+const STRANGERS = ['a stranger', 'a stranger at node:http2'] as const
 
-  const requestMs = caller === 'a stranger' ? 10_000 : 60_000
-  it.each([FETCH, PUBLISH])(`for a message of %s is ${requestMs} ms, however slowly its bytes arrive`, async (path) => {
-    const manager = await managerWithTimers(caller)
-    const peer = await greetedPeer(manager.port, manager.options)
-    peer.send(open(1, path), frame(DATA, 0, 1, HELLO.subarray(0, 6)))
-    // Calls begin in their order, so the first one is being read after this.
-    await call(peer, 3)
-    vi.advanceTimersByTime(requestMs - 1)
-    peer.send(frame(DATA, 0, 1, HELLO.subarray(6, 7)))
-    await call(peer, 5)
-    const reply = peer.replyOn(1)
-    expect(reply.end).toBeNull()
-    vi.advanceTimersByTime(1)
-    await peer.until(() => reply.end !== null)
-    expect(reply.headers.at(-1)).toMatchObject({ 'grpc-status': '4' })
-  })
-})
+describe.each(['a member', 'a member at node:http2', ...STRANGERS] as const)(
+  'the timeout for the first request of %s',
+  (caller) => {
+    it('closes a connection that sends no valid request within 10 s, even if other frames arrive', async () => {
+      const manager = await managerWithTimers(caller)
+      const peer = await greetedPeer(manager.port, manager.options)
+      vi.advanceTimersByTime(9999)
+      peer.send(frame(SETTINGS, 0, 0), frame(HEADERS, END_HEADERS, 1, block([['X', '']])), frame(DATA, 0, 1, HELLO))
+      expect(await isServed(peer)).toBe(true)
+      vi.advanceTimersByTime(1)
+      expect(await isServed(peer)).toBe(false)
+    })
+
+    const requestMs = caller.startsWith('a stranger') ? 10_000 : 60_000
+    it.each([FETCH, PUBLISH])(
+      `for a message of %s is ${requestMs} ms, however slowly its bytes arrive`,
+      async (path) => {
+        const manager = await managerWithTimers(caller)
+        const peer = await greetedPeer(manager.port, manager.options)
+        peer.send(open(1, path), frame(DATA, 0, 1, HELLO.subarray(0, 6)))
+        // Calls begin in their order, so the first one is being read after this.
+        await call(peer, 3)
+        vi.advanceTimersByTime(requestMs - 1)
+        peer.send(frame(DATA, 0, 1, HELLO.subarray(6, 7)))
+        await call(peer, 5)
+        const reply = peer.replyOn(1)
+        expect(reply.end).toBeNull()
+        vi.advanceTimersByTime(1)
+        await peer.until(() => reply.end !== null)
+        expect(reply.headers.at(-1)).toMatchObject({ 'grpc-status': '4' })
+      },
+    )
+  },
+)
 
 describe('the idle timeout for an anonymous client', () => {
-  it('closes the connection one minute after the last request, even if pings, settings or empty frames arrive', async () => {
-    const manager = await managerWithTimers('a stranger')
+  it.each(STRANGERS)(
+    'ends the connection of %s a minute after its last request, even if pings, settings or empty frames arrive',
+    async (caller) => {
+      const manager = await managerWithTimers(caller)
+      const peer = await greetedPeer(manager.port, manager.options)
+      await call(peer, 1)
+      vi.advanceTimersByTime(59_999)
+      await call(peer, 3)
+      vi.advanceTimersByTime(59_999)
+      peer.send(frame(SETTINGS, 0, 0), frame(WINDOW_UPDATE, 0, 0, numbers(1)), frame(DATA, 0, 3), frame(99, 0, 0))
+      expect(await isServed(peer)).toBe(true)
+      vi.advanceTimersByTime(1)
+      expect(await isServed(peer)).toBe(false)
+    },
+  )
+
+  it.each(STRANGERS)('restarts for %s with each message of a long response', async (caller) => {
+    const manager = await managerWithTimers(caller)
+    manager.parts = async function* (name) {
+      for (;;) {
+        yield Buffer.from(name)
+        await once(next, 'part')
+      }
+    }
+    const next = new EventEmitter()
     const peer = await greetedPeer(manager.port, manager.options)
-    await call(peer, 1)
-    vi.advanceTimersByTime(59_999)
-    await call(peer, 3)
-    vi.advanceTimersByTime(59_999)
-    peer.send(frame(SETTINGS, 0, 0), frame(WINDOW_UPDATE, 0, 0, numbers(1)), frame(DATA, 0, 3), frame(99, 0, 0))
-    expect(await isServed(peer)).toBe(true)
+    const { parts } = peer.replyOn(1)
+    peer.send(callOf(1, FETCH, field(1, 'hello')))
+    for (let count = 1; count <= 3; count += 1) {
+      expect(await peer.until(() => parts.length === count)).toBe(true)
+      expect(await isServed(peer)).toBe(true)
+      vi.advanceTimersByTime(59_999)
+      if (count < 3) next.emit('part')
+    }
     vi.advanceTimersByTime(1)
     expect(await isServed(peer)).toBe(false)
   })

@@ -31,8 +31,12 @@ export interface CallStream {
 /** Called for each new call. */
 export type OnCall = (call: CallStream, headers: IncomingHttpHeaders) => void
 
-/** Wraps a stream of `node:http2`. */
-export function toCallStream(stream: ServerHttp2Stream): CallStream {
+/**
+ * Wraps a stream of `node:http2`.
+ *
+ * @param onProgress - Called when a part of the request is read, and when a piece of the answer has gone out.
+ */
+export function toCallStream(stream: ServerHttp2Stream, onProgress: () => void = () => undefined): CallStream {
   let trailersOf = (): OutgoingHttpHeaders => ({})
   const change = (): void => {
     call.onChange?.()
@@ -51,7 +55,11 @@ export function toCallStream(stream: ServerHttp2Stream): CallStream {
     get isRead() {
       return stream.readableEnded
     },
-    take: () => stream.read() as Uint8Array | null,
+    take: () => {
+      const part = stream.read() as Uint8Array | null
+      if (part !== null) onProgress()
+      return part
+    },
     onChange: null,
     whenOver: (listener) => {
       stream.once('close', listener)
@@ -60,11 +68,12 @@ export function toCallStream(stream: ServerHttp2Stream): CallStream {
       stream.respond(headers, { waitForTrailers: true })
       stream.once('wantTrailers', () => {
         stream.sendTrailers(trailersOf())
+        onProgress()
         if (!stream.readableEnded) close()
       })
     },
     write: (piece) => {
-      stream.write(piece)
+      stream.write(piece, onProgress)
     },
     get isFull() {
       return stream.writableNeedDrain
