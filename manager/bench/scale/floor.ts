@@ -1,12 +1,10 @@
-import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, createSecureContext, type SecureContext } from 'node:tls'
 import { QUICK } from '@leastwise/bench/harness'
-import { createRoot, NATIVE } from '@leastwise/bench/identity/fixture'
 import { cpuMs, memoryKb } from '@leastwise/bench/process-use'
 import type { Area, Row } from '@leastwise/bench/row'
+import { createPemIdentity, forkServer, type PemIdentity } from './fork-server.ts'
 import { call, dial } from './wire.ts'
 
 const CONNECTIONS = 1000
@@ -44,10 +42,8 @@ const open = {
   },
 } as const satisfies Readonly<Record<string, Open>>
 
-async function serve(kind: keyof typeof open, identity: object) {
-  const env = { ...process.env, BENCH_TLS: JSON.stringify(identity) }
-  const child = fork(join(import.meta.dirname, 'floor-server.js'), [kind], { env })
-  const [port] = (await once(child, 'message')) as [number]
+async function serve(kind: keyof typeof open, identity: PemIdentity) {
+  const { child, port } = await forkServer('floor-server.js', kind, identity)
   return { child, open: async (context: SecureContext) => await open[kind](port, context) }
 }
 
@@ -62,12 +58,7 @@ async function repeat(ask: () => Promise<unknown>, signal: AbortSignal): Promise
 /** What Node itself takes for a node that comes back, and for its heartbeats at their pace: no manager on Node can take less. */
 export const floor: Area = async function* (effort) {
   const count = effort === QUICK ? QUICK_CONNECTIONS : CONNECTIONS
-  const { root, keys } = await createRoot(NATIVE)
-  const key = Buffer.from(await NATIVE.subtle.exportKey('pkcs8', keys.privateKey)).toString('base64')
-  const identity = {
-    cert: root.toString('pem'),
-    key: `-----BEGIN PRIVATE KEY-----\n${key}\n-----END PRIVATE KEY-----\n`,
-  }
+  const identity = await createPemIdentity()
   const context = createSecureContext({ ...identity, ecdhCurve: 'X25519' })
   const sides = [await serve('http2', identity), await serve('tls', identity)]
   const over = new AbortController()
