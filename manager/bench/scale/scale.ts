@@ -17,7 +17,7 @@ const BEAT_MS = 5000
 interface Measure {
   readonly job: string
   readonly unit: string
-  /** Most that ours may take of Docker's, on Node 24. */
+  /** Most that ours may take of Docker's. */
   readonly atMost?: number
 }
 

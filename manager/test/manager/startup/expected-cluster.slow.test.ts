@@ -43,7 +43,7 @@ describe('the status of a manager', { timeout: 90_000 }, () => {
     const headers = await agent.http.headers({ method: 'GET', url: origin })
     await lost.close()
 
-    // On Node 26.8, this call leaks each issuer that a stranger has sent.
+    // This call leaks each issuer that a stranger has sent.
     using leaking = vi.spyOn(TLSSocket.prototype, 'getPeerX509Certificate')
     const address = way === 'sessions' ? lost.address : listen
     await using manager = await openManager({ directory: join(tempDir(), 'empty'), listen: address, origin })

@@ -10,7 +10,7 @@ const USER_SETTING_PATTERN = /semi[-_]space/
 
 /**
  * Keeps V8's young generation small. Each new connection leaves objects that survive, and V8 reacts by growing the young
- * generation, up to 128 MB on Node 24. The regular heartbeats then keep it from shrinking.
+ * generation, up to 64 MB. The regular heartbeats then keep it from shrinking.
  *
  * V8 reads `--max-semi-space-size` only before a program starts, so this function switches the growth off and on. It
  * does nothing if the user has set a size. Only the command may call it, because the setting applies to the whole

@@ -10,8 +10,8 @@ const permissionModelError = (what: string, cause: unknown): ClusterError =>
   new ClusterError('UNSUPPORTED_SYSTEM', `Node's permission model forbids ${what}; run without --permission`, { cause })
 
 /**
- * Throws if the Node.js permission model forbids `fsync`. Newer versions of Node.js forbid it under that model,
- * regardless of which files are allowed.
+ * Throws if the Node.js permission model forbids `fsync`. That model forbids it regardless
+ * of which files are allowed.
  */
 function requireFsync(): void {
   if (!('permission' in process)) return

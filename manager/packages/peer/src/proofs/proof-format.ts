@@ -1,6 +1,5 @@
 import { createPrivateKey, createPublicKey, hash, randomUUID, sign, verify } from 'node:crypto'
 import { ClusterError } from '@leastwise/contract'
-import { encodeEcdsaSignature } from '@leastwise/identity/certificate/algorithms.ts'
 import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
 import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import { normalizeEncoding, type ProofTarget, toCanonicalQuery } from './proof-url.ts'
@@ -98,20 +97,9 @@ export type SignProof = (request: RequestToSign) => string
 
 const encodePart = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
 
-/**
- * Converts a P-256 signature of Node.js from DER to the two halves that a JWT has. With the option `dsaEncoding`, signing
- * takes almost three times as long on Node.js 24.
- */
-function toJwtSignature(der: Buffer): string {
-  const halves = Buffer.allocUnsafe(64).fill(0)
-  for (let at = 2, halfEnd = 32; halfEnd <= 64; halfEnd += 32) {
-    const length = der.readUInt8(at + 1)
-    const kept = Math.min(length, 32)
-    at += 2 + length
-    der.copy(halves, halfEnd - kept, at - kept, at)
-  }
-  return halves.toString('base64url')
-}
+/** A JWT has a signature as two halves of 32 bytes, and not as DER. */
+const JWT_SIGNATURE = { dsaEncoding: 'ieee-p1363' } as const
+const JWT_SIGNATURE_BYTES = 64
 
 /** Returns a function that makes proofs with one key and certificate. */
 export function createProofSigner(identity: {
@@ -137,7 +125,8 @@ export function createProofSigner(identity: {
     }
     const signed = `${header}.${encodePart(claims)}`
     checkProofSize(signed)
-    const proof = `${signed}.${toJwtSignature(sign('sha256', toScratchBytes(signed), key))}`
+    const signature = sign('sha256', toScratchBytes(signed), { key, ...JWT_SIGNATURE })
+    const proof = `${signed}.${signature.toString('base64url')}`
     checkProofSize(proof)
     return proof
   }
@@ -218,9 +207,9 @@ export function createProofVerifier(leaf: Certificate): VerifyProof {
   const key = createPublicKey({ key: toPublicJwk(leaf), format: 'jwk' })
   return (proof) => {
     const dot = proof.lastIndexOf('.')
-    // The signature is passed as DER. With the option `dsaEncoding`, the check takes almost twice as long on Node.js 24.
-    const signature = encodeEcdsaSignature(Buffer.from(proof.slice(dot + 1), 'base64url'))
-    if (signature === null || !verify('sha256', toScratchBytes(proof.slice(0, dot)), key, signature))
+    const signature = Buffer.from(proof.slice(dot + 1), 'base64url')
+    const signed = toScratchBytes(proof.slice(0, dot))
+    if (signature.length !== JWT_SIGNATURE_BYTES || !verify('sha256', signed, { key, ...JWT_SIGNATURE }, signature))
       throw new ClusterError('PROOF_FORGED', 'the key of the certificate has not signed this proof; make a new proof')
     return toClaims(decodePart(proof.slice(proof.indexOf('.') + 1, dot)))
   }
