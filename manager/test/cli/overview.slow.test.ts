@@ -110,11 +110,9 @@ it('the cluster overview shows warnings first, and counts workers by zone and st
       ?.split(' ')
       .at(-1),
   ).toBe(VERSION)
-  // A manager of an earlier release answers with neither tasks nor versions.
-  const { tasks: _, managers, ...rest } = overview()
-  const older = page({ ...rest, managers: managers.map(({ version: __, ...manager }) => manager) })
-  expect(older.find((line) => line.startsWith(nodeId))).toMatch(/ -$/)
-  expect(older.at(-1)).toBe('no zone  -      -     1')
+  // The version of another manager may be unknown.
+  const managers = overview().managers.map(({ version: _, ...manager }) => manager)
+  expect(page({ ...overview(), managers }).find((line) => line.startsWith(nodeId))).toMatch(/ -$/)
   now += 3 * DAY_MS
   expect(page(overview())[1]).toContain('the first certificate has ended')
 })

@@ -57,7 +57,7 @@ const post = async ({ http }: Agent, origin: string): Promise<string> =>
   await (await http.fetch(`${origin}/jobs`, { method: 'POST', body: 'done' })).text()
 const get = async ({ http }: Agent, origin: string): Promise<string> => await (await http.fetch(origin)).text()
 
-/** Makes proofs without a ticket, as release 0.4 and the command `proof` do. */
+/** Makes proofs without a ticket, as the command `proof` does. */
 async function openPlainSigner({ root, origin, clock }: AgentFleet, name: string) {
   const sign = createProofSigner((await loadCredentials(await openKeyFile(join(root, name, 'node.key'))))!)
   return async (): Promise<() => Request> => {
@@ -218,7 +218,7 @@ describe('the repetition of a request that was refused because of its time', () 
     expect([denying.verdicts, lenient.verdicts]).toEqual([['DENIED'], ['acted']])
   })
 
-  it("is decided by the manager's time if the server does not tell its own, as in release 0.4", async () => {
+  it("is decided by the manager's time if the server does not tell its own", async () => {
     const fleet = await openAgentFleet()
     const agent = await fleet.open('agent')
     const old = await serve(async (request) => await verdictOf(replica, request, { setHeader: () => undefined }))

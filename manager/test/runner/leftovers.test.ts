@@ -31,7 +31,7 @@ describe('a worker that starts on a machine', requires('tmpfs'), () => {
     const [dead, living, older, own] = await Promise.all([
       deliveryRoot({ sign: 'dead' }),
       deliveryRoot({ sign: 'answers' }),
-      // Release 0.1.0 had no liveness socket.
+      // Without a liveness socket, nothing shows that the worker has ended.
       deliveryRoot(),
       deliveryRoot({ sign: 'dead' }),
     ])

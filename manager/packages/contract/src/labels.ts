@@ -37,14 +37,8 @@ export const SECRET_SIGNAL_LABEL = 'leastwise.signal'
  */
 export const SEALED_LABEL = 'leastwise.sealed'
 
-/**
- * The label that holds the `CopyFacts` of a service's task, as a JSON object. Only a worker that reports `copy-facts`
- * gets it, because an older worker with content trust refuses an unknown label.
- */
+/** The label that holds the `CopyFacts` of a service's task, as a JSON object. A Docker engine does not get it. */
 export const COPY_FACTS_LABEL = 'leastwise.copy'
 
-/**
- * A special secret id with which a node reports that it has wiped every version of every secret. Managers before
- * release 0.3 ignore it.
- */
+/** A special secret id with which a node reports that it has wiped every version of every secret. */
 export const ALL_SECRETS_WILDCARD_ID = 'all'

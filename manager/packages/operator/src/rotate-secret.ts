@@ -131,7 +131,7 @@ const hasValueOnlyInFiles = ({ inVariable, missesSignal }: ReaderAwaitedByRotati
 
 interface WaitForAllTasksOptions
   extends Pick<RotateSecretOptions, 'clock' | 'signal'>,
-    Omit<SecretRotationStage, 'former'> {
+    Pick<SecretRotationStage, 'step' | 'version'> {
   /**
    * If true, a task that has received the new value is assumed to use that value, even if the task has not confirmed
    * this.
@@ -145,7 +145,7 @@ interface WaitForAllTasksOptions
  */
 async function* waitUntilStepReachesAllTasks(
   calls: SecretRotationCalls,
-  { step, version, isBack, clock, signal, trusting = false }: WaitForAllTasksOptions,
+  { step, version, clock, signal, trusting = false }: WaitForAllTasksOptions,
 ): AsyncGenerator<SecretRotation, SecretRotation, void> {
   using over = joinSignals(signal)
   const giveUp = (): void => {
@@ -171,8 +171,7 @@ async function* waitUntilStepReachesAllTasks(
         )
       awaited ??= new Set(heard.waitsFor.map(({ taskId }) => taskId))
       const waitsFor = heard.waitsFor.filter((task) => awaited?.has(task.taskId) === true || !isUnreportedTask(task))
-      // `isBack` is set here, because managers of release 0.2 do not report the direction of a rotation.
-      const now = { ...heard, isBack, waitsFor: waitsFor.filter((task) => !(trusting && task.hasIt)) }
+      const now = { ...heard, waitsFor: waitsFor.filter((task) => !(trusting && task.hasIt)) }
       if (now.waitsFor.length === 0) return { ...heard, waitsFor }
       const wasPassable = passable !== null
       passable = trusting && now.waitsFor.every(hasValueOnlyInFiles) ? { ...heard, waitsFor } : null
@@ -211,7 +210,7 @@ async function* offerAndSwitchValue(
 ): AsyncGenerator<SecretRotation, number, void> {
   const { value, change } = await prepare()
   const version = await calls.offer(value, replaced)
-  yield* waitUntilStepReachesAllTasks(calls, { step: 'offered', version, isBack: false, clock, signal })
+  yield* waitUntilStepReachesAllTasks(calls, { step: 'offered', version, clock, signal })
   await change()
   await calls.switchTo(version)
   return version
@@ -259,7 +258,6 @@ export async function* rotateSecret(
   const { former, waitsFor } = yield* waitUntilStepReachesAllTasks(calls, {
     step: 'switched',
     version,
-    isBack,
     clock,
     signal,
     trusting,

@@ -52,7 +52,7 @@ export const SWARM_ERROR_CODES = [
   // restarted, or other tasks have filled the output buffer. Remedy: Read the output sooner, or let the task write a
   // file.
   'OUTPUT_FORGOTTEN',
-  // The node does not send the output of the task. Cause: The node is not connected, runs an earlier release, or has
+  // The node does not send the output of the task. Cause: The node is not connected, or has
   // too many readers. Remedy: Wait until the node is connected, or stop other readers.
   'OUTPUT_UNREACHABLE',
   // An operator has to approve the return of the node, which keeps asking. Cause: The node was offline for longer than

@@ -163,12 +163,6 @@ describe('a .env template', () => {
     },
   )
 
-  it('is rendered correctly for a shell by an older worker that knows only `file` and `as`', async () => {
-    const template = await parseTemplate('V="it\'s {{ p }}"\nNEXT=1#2', 'env')
-    const older = template.map((part) => (typeof part === 'string' ? part : { file: part.file, as: part.as }))
-    expect(readByShell(VALUES.map((p) => render(older, p)))).toEqual(VALUES.map((p) => `it's ${p}|1#2`))
-  })
-
   it('never lets a value change other variables for Node and dotenv, whatever text surrounds it', async () => {
     const piece = fc.constantFrom('{{ p }}', '{{ p }}', '"', "'", '\\', '#', ' ', 'x', '=', ';', '\nB=', '\nC="c"')
     const line = fc.array(piece, { maxLength: 6 }).map((pieces) => `A=${pieces.join('')}\nNEXT=1`)

@@ -38,7 +38,7 @@ it.each<[readonly Step[], boolean]>([
       await store.commit(
         (state) => planRetirement(state, listNodes(state.membership)[0]!.nodeId, now, { isLogShared: true }).commands,
       )
-    // Release 0.2.0 plans without `drains`.
+    // A plan that release 0.2.0 has stored lacks `drains`.
     else
       await startRootRotation(
         null,

@@ -67,7 +67,7 @@ describe('list requests of operators', () => {
     )
   })
 
-  it('returns the whole list to a client that does not use paging, such as the CLI of release 0.1', () => {
+  it('returns the whole list to a caller that gives no cursor', () => {
     const items = [itemOf('b', 2, 5 * MIB), itemOf('a', 1, 5 * MIB)]
     expect(answerListRequest({}, listOf(items))).toEqual(sorted(items))
   })

@@ -59,7 +59,7 @@ describe('nodes that read a granted secret', () => {
     expect(await firstSet(nodeId(1))).toMatchObject([{ item: { secret: { id: `${READER}.s1`, name: 'db' } } }])
     expect(await firstSet(nodeId(2))).toEqual([])
     expect(prepareStaleNodeReaderCleanup(parts, nodeId(1), READER)).toBeNull()
-    // A worker of an earlier release and a Docker engine name no reader.
+    // A Docker engine names no reader.
     await prepareStaleNodeReaderCleanup(parts, nodeId(1), undefined)?.()
     expect(await firstSet(nodeId(1))).toEqual([])
   })

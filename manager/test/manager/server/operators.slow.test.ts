@@ -356,7 +356,7 @@ describe('the operator endpoint', () => {
 
   it('refuses to issue an operator certificate with an invalid lifetime, name or CSR', async () => {
     const { csr } = await request('frank')
-    const body = { name: 'frank', csr, lifetimeMs: null }
+    const body = { name: 'frank', csr }
     const issue = async (change: object): Promise<unknown> =>
       await manager.call('operator/issue', { ...body, ...change })
     await expect(issue({ lifetimeMs: 86_400_001 })).rejects.toThrowCode('USAGE')

@@ -124,7 +124,7 @@ describe('stored services', () => {
     expect(buildResolveImageCommands(stopped, db)).toHaveLength(1)
   })
 
-  it('a paused update and the former digest that release 0.6 stored stay in a snapshot, with the event that 0.5 refuses', () => {
+  it('a paused update and the former digest that release 0.6 stored stay in a snapshot', () => {
     const { entries } = JSON.parse(readFileSync(new URL('paused-update.json', file), 'utf8')) as typeof stored
     const events = [...snapshotEventsOf(replay([...versions.entries, ...entries]))]
     const state = events.reduce(evolveCluster, emptyCluster)
@@ -135,7 +135,6 @@ describe('stored services', () => {
       fallback: { revision: { number: 2 } },
     })
     expect(findActiveFallback(db)).toBeNull()
-    expect(events).toContainEqual({ part: 'services', event: { type: 'pause-chosen', name: 'db' } })
     expect(listTasks(state.tasks).at(-1)?.copyFacts?.formerDigest).toBe(`sha256:${'2'.repeat(64)}`)
   })
 })

@@ -89,7 +89,7 @@ function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: 
           take(message)
         })
       else if (message.protocol === protocol) {
-        send({ type: 'hello', protocol, rule, servesIdentities: true, checksReaders: true })
+        send({ type: 'hello', protocol, rule })
         const { readerKey, isNew, trustSource } = message
         if (readerKey === undefined || !isNew) admit()
         if (readerKey !== undefined) void addReader(readerKey, isNew, trustSource)

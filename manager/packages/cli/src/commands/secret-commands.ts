@@ -61,10 +61,7 @@ const formatGrantees = ({ grants = [] }: SecretAnswer): string =>
 const formatGrants = (secret: SecretAnswer): string =>
   `${secret.id}  ${secret.name}  granted to ${formatGrantees(secret) || 'no node'}`
 
-/**
- * Formats a table of the tasks that hold each version of a secret. Managers of earlier releases do not report these
- * tasks.
- */
+/** Formats a table of the tasks that hold each version of a secret. */
 const formatHoldersTable = (versions: readonly VersionHolders[]): string =>
   formatTable(
     ['VERSION', 'STATE', 'TASKS', 'HAVE IT', 'TOOK IT UP', 'HELD BY'],

@@ -47,11 +47,6 @@ export type FieldKind = keyof FieldTypes
  */
 export interface FieldKindRules<Value> {
   readonly wanted: ExpectedType
-  /**
-   * True if null is refused for this kind of field. Most kinds accept null, because commands of earlier releases send
-   * null for a missing value.
-   */
-  readonly refusesNull?: true
   /** Copies a value, so that a later change by the program has no effect on the request. */
   readonly copy?: (value: Value) => Value
   /** Returns the wire form of a value; undefined to leave the field out. */
@@ -76,7 +71,7 @@ const WHOLE_NUMBER_RULES: FieldKindRules<number> = {
 export const RULES_BY_FIELD_KIND: { readonly [Kind in FieldKind]: FieldKindRules<FieldTypes[Kind]> } = {
   boolean: {
     wanted: 'true or false',
-    // A false value is not sent, because a manager of an earlier release may not know the field.
+    // A false value is not sent, because a manager of the last release may not know the field.
     encode: (value) => (value ? true : undefined),
     decode: (sent, isInQuery) => (isInQuery ? parseJsonOrKeepAsIs(sent) : sent),
   },
@@ -88,15 +83,14 @@ export const RULES_BY_FIELD_KIND: { readonly [Kind in FieldKind]: FieldKindRules
   duration: WHOLE_NUMBER_RULES,
   grantee: {
     wanted: '{ zone } or { nodeId }',
-    refusesNull: true,
     copy: (value) => ({ ...value }),
     encode: (value) => JSON.stringify(value),
     decode: parseJsonOrKeepAsIs,
   },
-  id: { wanted: 'an id', refusesNull: true },
-  identity: { wanted: 'an object', refusesNull: true, copy: (value) => copyData({ ...value }) },
+  id: { wanted: 'an id' },
+  identity: { wanted: 'an object', copy: (value) => copyData({ ...value }) },
   integer: WHOLE_NUMBER_RULES,
-  json: { wanted: 'JSON', refusesNull: true, copy: (value) => copyData(value) },
+  json: { wanted: 'JSON', copy: (value) => copyData(value) },
   key: {
     wanted: 'bytes',
     encode: (value) => Buffer.from(value).toString('base64'),
@@ -104,19 +98,18 @@ export const RULES_BY_FIELD_KIND: { readonly [Kind in FieldKind]: FieldKindRules
   },
   labels: {
     wanted: 'strings by names',
-    refusesNull: true,
     copy: (value) => ({ ...value }),
     encode: (value) => JSON.stringify(value),
     decode: parseJsonOrKeepAsIs,
   },
-  name: { wanted: 'a name or id', refusesNull: true },
+  name: { wanted: 'a name or id' },
   names: { wanted: 'a string or a list of strings', copy: (value) => [value].flat().join(','), encode: String },
   number: { wanted: 'a number' },
   pem: { wanted: 'a string' },
   presence: { wanted: 'true or false', encode: (value) => (value ? '' : undefined), decode: () => true },
-  role: { wanted: "'worker' or 'manager'", refusesNull: true },
-  string: { wanted: 'a string', refusesNull: true },
-  strings: { wanted: 'a list of strings', refusesNull: true, copy: (value) => [...value] },
+  role: { wanted: "'worker' or 'manager'" },
+  string: { wanted: 'a string' },
+  strings: { wanted: 'a list of strings', copy: (value) => [...value] },
   templates: {
     wanted: 'strings by names, or { text, format }',
     copy: (value) =>

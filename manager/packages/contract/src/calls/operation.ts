@@ -6,7 +6,7 @@ export interface OperationField {
   readonly optional?: true
   /**
    * The field's name in a request, if that differs from the name in the API. Never change this name, because commands
-   * of earlier releases send it.
+   * of the last release send it.
    */
   readonly wire?: string
   /**
@@ -144,7 +144,7 @@ export type OperationHandlerInput<Input> = {
       : Input[Name]
 }
 
-/** Defines an operation that returns a list. Commands of earlier releases send `after` and `filters` for every list. */
+/** Defines an operation that returns a list. The client sends `after` and `filters` for every list. */
 export const defineListOperation = <Filter, Item>(
   definition: Pick<ListOperation<Filter, Item>, 'filters' | 'method' | 'needs' | 'path'>,
 ): ListOperation<Filter, Item> => ({

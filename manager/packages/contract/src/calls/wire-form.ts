@@ -129,9 +129,9 @@ export function decodeRequest<Input>(
 
   const input: Record<string, unknown> = {}
   for (const [name, { kind, optional, wire = name }] of fields) {
-    const { wanted, refusesNull, decode } = RULES_BY_FIELD_KIND[kind]
+    const { wanted, decode } = RULES_BY_FIELD_KIND[kind]
     const sent = kind === 'bytes' ? bytes : (isInQuery ? inQuery : inBody).get(wire)
-    if (sent === undefined || (sent === null && refusesNull !== true)) {
+    if (sent === undefined) {
       if (optional !== true) throw new ClusterError('USAGE', `the request lacks ${wire}`)
       continue
     }

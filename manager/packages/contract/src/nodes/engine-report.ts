@@ -20,12 +20,11 @@ export interface EngineReport {
   readonly takenPorts: readonly string[]
   /** The existing volumes of each service, as `SERVICE:ID.ID`. */
   readonly volumeIds?: readonly string[]
-  /** Present if the worker reads the label `leastwise.copy` of a task. */
-  readonly readsCopyFacts?: true
 }
 
 const ENGINE_UP_WORD = 'engine-up'
 const ENGINE_DOWN_WORD = 'engine-down'
+/** A manager of release 0.17 sends the label `leastwise.copy` only to a worker with this word. */
 const COPY_FACTS_WORD = 'copy-facts'
 /** The lists of a report, the most important first. */
 const LIST_NAMES = ['volumes', 'unhealthy', 'ports', 'takenPorts', 'neverHealthy', 'volumeIds'] as const
@@ -36,11 +35,7 @@ const MAX_REPORT_CHARS = 4096
 export function formatEngineReport(report: EngineReport): string {
   const words = LIST_NAMES.flatMap((list) => (report[list] ?? []).map((item) => `${list}=${item}`).sort())
   let chars = 0
-  return [
-    report.isDown ? ENGINE_DOWN_WORD : ENGINE_UP_WORD,
-    ...(report.readsCopyFacts === true ? [COPY_FACTS_WORD] : []),
-    ...new Set(words),
-  ]
+  return [report.isDown ? ENGINE_DOWN_WORD : ENGINE_UP_WORD, COPY_FACTS_WORD, ...new Set(words)]
     .filter((word) => (chars += word.length + 1) <= MAX_REPORT_CHARS)
     .join(' ')
 }
@@ -58,7 +53,7 @@ export function parseEngineReport(words: readonly string[]): EngineReport | null
     neverHealthy: read('neverHealthy'),
     ports: read('ports'),
     takenPorts: read('takenPorts'),
-    ...(words.includes(COPY_FACTS_WORD) ? { readsCopyFacts: true, volumeIds: read('volumeIds') } : {}),
+    volumeIds: read('volumeIds'),
   }
 }
 

@@ -56,7 +56,6 @@ export type TaskDefinitionRequest = Omit<TaskRequest, 'key' | 'nodeId' | 'nodeLa
 
 /** The fields and flags that describe what a task runs. */
 export const TASK_DEFINITION_FIELDS: OperationFields<TaskDefinitionRequest> = {
-  // Managers of earlier releases require `command` and `secrets`.
   command: { kind: 'strings', optional: true, preset: [] },
   handler: {
     kind: 'string',

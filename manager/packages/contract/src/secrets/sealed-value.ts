@@ -1,7 +1,7 @@
 import { isBytes } from '@leastwise/base'
 import type { OperationField } from '../calls/operation.ts'
 
-/** The mark of a request that changes a sealed secret. Managers before release 0.4 refuse a request with this mark. */
+/** The mark of a request that changes a sealed secret. */
 export interface SealedChange {
   readonly isSealed?: boolean
 }

@@ -5,7 +5,7 @@ import { listRecoveryClaims, recoveryClaimOf } from '@leastwise/membership/recov
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { buildSuspensionMarks, suspensionTimeOf } from '../state/restore-marks.ts'
 
-// The log stores each reason as a recovery claim, so that managers and peers of older releases refuse the node too.
+// The log stores each reason as a recovery claim, so that each check of such claims refuses the node.
 // Only this file knows how the time of the claim tells the reasons apart:
 //
 // - After the end of the node's certificate: `expired`.

@@ -28,7 +28,7 @@ export const createHealthHandlers = (context: OperationContext): readonly Operat
       // accepts calls.
       const conditions = context.conditions.list()
       const degraded = conditions.length > 0
-      // If there is no problem, the short status has only the fields that the first release had.
+      // The short status mentions conditions only if there is one.
       return { ...toStatusAnswer(context), ...(cluster || degraded ? { degraded, conditions } : {}), ...overview }
     }),
   ),

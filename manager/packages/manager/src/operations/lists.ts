@@ -70,8 +70,8 @@ const sortByKey = <Item>(items: readonly Item[], keyOf: (item: Item) => string):
 const jsonByPage = new WeakMap<object, string>()
 
 /**
- * Answers a request for a list. Without the cursor `after`, returns the whole list; the command line of release 0.1
- * sends no cursor. Otherwise returns the page that follows the sort key in `after`, which is empty for the first page.
+ * Answers a request for a list. Without the cursor `after`, returns the whole list, as the methods of a manager do.
+ * Otherwise returns the page that follows the sort key in `after`, which is empty for the first page.
  * Items are filtered before they are sorted, so finding one item costs a single scan.
  */
 export function answerListRequest<Item, Answer>(

@@ -6,7 +6,7 @@ import type { ClusterStore } from '../state/store.ts'
 
 /**
  * The checks that each peer of the application passes, with a proof or with mutual TLS. The node protocol refuses a
- * duplicated node by itself, with a code that older nodes know.
+ * duplicated node by itself, with its own code.
  *
  * @throws IdentityError `EVICTIONS_STALE`, `PEER_DUPLICATED`
  */

@@ -78,8 +78,8 @@ function buildNextServiceStepCommands(
 ): readonly ClusterCommand[] {
   const { presence } = inputs
   const now = inputs.now()
-  // These commands change what the plan depends on, so they go first. A volume is recorded here if a manager of release
-  // 0.3 has started its copy, or if a restore has lost the record.
+  // These commands change what the plan depends on, so they go first. A volume is recorded here if the log lacks its
+  // record: after a restore, or in data of release 0.3.
   const first = [
     buildResolveImageCommands(state, service),
     needsRestartForSecrets(state, service) ? [buildSecretRestartCommand(state, service, now)] : [],

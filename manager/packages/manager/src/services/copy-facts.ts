@@ -16,19 +16,19 @@ function collectPullFacts({ current, former, fallback }: ServiceRecord, revision
   )
   const formerDigest = earlier.toSorted((a, b) => b.number - a.number)[0]?.resolvedImage?.digest
   if (formerDigest === undefined) return {}
-  // A manager of release 0.5 does not mark a restart.
+  // A revision that release 0.5 has stored lacks `isRestart`.
   const isRestart = current.isRestart === true || earlier.some(({ work }) => isSameTaskTemplate(work, current.work))
   return isRestart ? { mustPull: true } : { mustPull: true, formerDigest }
 }
 
-/** Returns the field `copyFacts` of a copy's task. It is absent if there are no facts, or the worker cannot read them. */
+/** Returns the field `copyFacts` of a copy's task. It is absent if there are no facts, and for a Docker engine. */
 export function collectCopyFacts(
   state: ClusterState,
   presence: NodePresenceLookup,
   service: ServiceRecord,
   { nodeId, revision }: ServiceCopy,
 ): Pick<TaskRecord, 'copyFacts'> {
-  if (presence.abilitiesOf(nodeId)?.engine?.readsCopyFacts !== true) return {}
+  if (presence.abilitiesOf(nodeId)?.engine === undefined) return {}
   const volumeIds = findVolumeDetails(state.volumes, service.name, nodeId)?.ids ?? []
   const fallback = service.fallback?.revision.number ?? revision
   const copyFacts: CopyFacts = {

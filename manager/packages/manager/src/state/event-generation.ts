@@ -1,5 +1,5 @@
 /**
- * The generation (format version) of events that this release reads. Releases 0.6 to 0.16 read generation 6. A release
+ * The generation (format version) of events that this release reads. A release
  * increments this number once if it adds a kind of event, or a field that the last release must not ignore. Such an
  * event names the new generation in its `EventKind`.
  */

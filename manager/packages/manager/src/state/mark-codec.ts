@@ -1,6 +1,6 @@
 /**
- * A mark is a fact with a time that only grows. It is stored as the text `subject` of the event `restore-checked`, which
- * older releases keep without knowing the text. Only this file knows the texts, and they must not change.
+ * A mark is a fact with a time that only grows. It is stored as the text `subject` of the event `restore-checked`.
+ * Only this file knows the texts, and they must not change.
  */
 export type Mark =
   /** The beginning and the end of the time that the last announced restore has lost. */
@@ -23,7 +23,7 @@ export type Mark =
   | { readonly kind: 'revoked'; readonly name: string; readonly from: string }
   /** Renewals keep this key of a manager. */
   | { readonly kind: 'pinned'; readonly fingerprint: string }
-  /** Drops each passing mark up to its time. Releases 0.5 and 0.6 keep both. */
+  /** Drops each passing mark up to its time. A snapshot of release 0.5 or 0.6 still has those marks. */
   | { readonly kind: 'pruned' }
 
 export function encodeMark(mark: Mark): string {

@@ -7,7 +7,7 @@ import type { ClusterMembershipCommand } from './parts/identity/membership-comma
 //
 // - `cessation-of-operation`: nodes do not report it. Temporary nodes come and go too often.
 // - `privilege-withdrawn`: nodes report it. If the log lacks the node, the older tokens for one use end.
-// - `affiliation-changed`: nodes report it, and it spares the tokens. Nodes of release 0.6 report it too.
+// - `affiliation-changed`: nodes report it, and it spares the tokens.
 
 /** The log stores these texts, so they must not change. */
 export const REMOVAL_REASONS = {

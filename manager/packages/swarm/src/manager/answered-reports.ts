@@ -17,7 +17,7 @@ export interface AnsweredReports {
   /**
    * Call it when a report arrives. Call the returned function when the host application has taken the report.
    *
-   * @param sentAt - The time in the report. Docker engines and nodes before 0.7 send none.
+   * @param sentAt - The time in the report. Docker engines send none.
    */
   readonly arrived: (session: Session, sentAt: number | undefined) => () => void
   /** Returns the time in the report that confirms a set which is made now. */

@@ -6,7 +6,7 @@ export const CLOCK_STEP_NOTICE_DELAY_MS = 1200
 
 /**
  * Returns a function to call for each heartbeat. It returns true once for each session that has not got the time since
- * the manager's clock was set. The answer must then be delayed, which is the one notice that nodes of all releases heed.
+ * the manager's clock was set. The answer must then be delayed, so that the node reads the clock again.
  */
 export function createClockStepNotice(clock: Clock): (session: object, getsTime: boolean) => boolean {
   const detectStep = createStepDetector(clock)

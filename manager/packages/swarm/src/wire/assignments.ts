@@ -30,7 +30,7 @@ import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 //   Only such a node gets the container labels `leastwise.handler` and `leastwise.timeout` (milliseconds). A
 //   manager of Leastwise gives no task to a node without this label, whose value is for example `worker programs`.
 // - version: A node names the version of its package in its label `leastwise.version`.
-// - copies: A worker with the word `copy-facts` in its label `leastwise.engine` gets the container label
+// - copies: A worker with the label `leastwise.engine` gets the container label
 //   `leastwise.copy`. It is a JSON object, for example with the ids of the volumes that the copy must find.
 // - work: A node lists its running copies and the secrets of its own program in its label `leastwise.work`. A manager
 //   reads it at the node's first session after a restore. It also reads the ids of the secrets at each other session.

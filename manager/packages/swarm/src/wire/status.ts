@@ -28,7 +28,6 @@ const INVALID_CSR_STATUS = [Code.InvalidArgument, 'certificate request is not us
 const STATUS_BY_ERROR_CODE: Readonly<Record<string, readonly [Code, string]>> = {
   JOIN_TOKEN_REJECTED: [Code.InvalidArgument, INVALID_TOKEN_MESSAGE],
   JOIN_JWT_REJECTED: permissionDeniedStatus('JWT is not accepted'),
-  // A node of 0.3 does not know this code, and tries again because of the status.
   JOIN_DELAYED: [Code.Unavailable, 'JWT cannot be checked now'],
   ROLE_NOT_GRANTED: permissionDeniedStatus('the join token does not grant the requested role'),
   CSR_MALFORMED: INVALID_CSR_STATUS,

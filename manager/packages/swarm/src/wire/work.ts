@@ -39,7 +39,7 @@ export function decodeSecret(wire: WireSecret): AssignedSecret {
   }
 }
 
-/** A bit that Go's file mode does not use. Workers before release 0.4 ignore it. */
+/** A bit that Go's file mode does not use. */
 const MODE_GIVEN_BIT = 1 << 16
 
 const encodeContainer = (container: ContainerSpec) => ({

@@ -15,7 +15,7 @@ const VARIABLE = /\$[{A-Za-z_]/
 const SHELL_SYNTAX = /^\s*export\s.*\s\w+=|[;&]\s*export\s/
 const COMMAND = /^#!|^\s*[a-z.[][\w-]*(?=\s|\(\)|$)/
 
-/** Returns a statement without the spaces that make some versions of Node misread this variable's name, or the next. */
+/** Returns a statement without the spaces that make Node misread this variable's name, or the next. */
 function withoutBlanks({ text, head }: Statement): string {
   if (head === null) return text.replace(/^[ \t]+/, '')
   const value = text.slice(head.length)
@@ -64,8 +64,8 @@ function quotedParts({ from, head, word }: Statement, places: ReadonlyMap<number
 }
 
 /**
- * Splits a `.env` template into text and placeholders. The parts are quoted for a shell, and an older worker writes
- * them like that. `forEnvReaders` later chooses quotes that also work for Node and dotenv.
+ * Splits a `.env` template into text and placeholders. The parts are quoted for a shell.
+ * `forEnvReaders` later chooses quotes that also work for Node and dotenv.
  *
  * @param refuse - Creates the error for an invalid line.
  */

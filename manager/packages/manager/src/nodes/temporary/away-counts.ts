@@ -21,8 +21,8 @@ const ABSENCE_SAVE_INTERVAL_MS = 3_600_000
  */
 const RECONNECT_GRACE_MS = 600_000
 /**
- * How long to wait for a node whose certificate has expired, and which gets no session until it renews. Earlier
- * releases and Docker engines retry a failed renewal up to an hour later.
+ * How long to wait for a node whose certificate has expired, and which gets no session until it renews. Docker
+ * engines retry a failed renewal up to an hour later.
  */
 const EXPIRED_NODE_RECOVERY_WAIT_MS = 3_600_000 + RECONNECT_GRACE_MS
 /**

@@ -19,7 +19,7 @@ interface AuditPage {
   readonly hash: string
   /** The lines of JSON, compressed with DEFLATE, in Base64. */
   readonly deflated: string
-  /** The offset before the first record. Release 0.5 writes none. */
+  /** The offset before the first record. Data of release 0.5 lacks it. */
   readonly offset?: number
 }
 

@@ -15,7 +15,7 @@ import { findSecretsExposedToNode, type SecretDeliveries } from './secret-exposu
 
 /**
  * The ids of the secrets whose values are sealed. A secret is marked in the log entry that creates it, and stays
- * sealed. The mark is an event of its own, so that an older manager refuses the log, a snapshot and a backup.
+ * sealed. The mark is an event of its own.
  */
 export type SealedSecretIds = ImmutableMap<string>
 

@@ -38,10 +38,7 @@ export type ServiceEvent =
       readonly service: ServiceWithoutCopies
       readonly copies: readonly ServiceCopyRecord[]
     }
-  /**
-   * Accompanies a service with `pauseOnFailure`, and changes nothing. Release 0.5 would ignore that field, and start a
-   * former version on converted data. It refuses a log with this event.
-   */
+  /** Changes nothing. In data of the releases 0.6 to 0.17, it accompanies a service with `pauseOnFailure`. */
   | { readonly type: 'pause-chosen'; readonly name: string }
 
 /**
@@ -150,11 +147,7 @@ export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEv
   initial: { byName: emptyImmutableMap(), bySecret: emptyImmutableMap() },
 
   decide(list: ServiceList, command: ServiceCommand): readonly ServiceEvent[] {
-    if (command.type === 'service-set') {
-      const { name, pauseOnFailure } = command.service
-      const isNew = pauseOnFailure === true && findService(list, name)?.pauseOnFailure !== true
-      return isNew ? [command, { type: 'pause-chosen', name }] : [command]
-    }
+    if (command.type === 'service-set') return [command]
     const service = findService(list, command.name)
     if (service === null) throw unknownServiceError()
     return command.type === 'copy-removed' && findServiceCopy(service, command.slot) === null ? [] : [command]
@@ -173,7 +166,6 @@ export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEv
     for (const record of valuesOfMap(byName)) {
       const { copies: _, ...service } = record
       yield { type: 'service-kept', service, copies: listServiceCopies(record) }
-      if (service.pauseOnFailure === true) yield { type: 'pause-chosen', name: service.name }
     }
   },
 

@@ -20,11 +20,7 @@ interface DepartureDependencies {
 }
 
 const leaveUnsupportedError = (cause?: unknown): SwarmError =>
-  new SwarmError(
-    'MANAGER_REFUSED',
-    'the manager runs a release in which a node cannot leave; update it, or remove the node with node rm',
-    { cause },
-  )
+  new SwarmError('MANAGER_REFUSED', 'the manager lets no node leave; remove the node with node rm', { cause })
 
 /**
  * Gives the host application the functions that tell a manager that the node stops or leaves the cluster. Each call

@@ -2,7 +2,7 @@ import { createManagerClockSampler } from '../../client/clock-readings.ts'
 import { type ManagerLink, runUnaryCall } from './manager-link.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
-/** Reads the manager's clock without a session. A failure is ignored, because older managers refuse the call. */
+/** Reads the manager's clock without a session. A failure is ignored, because Docker's managers refuse the call. */
 export async function askManagerTime(
   { dispatcher }: ManagerLink,
   { clock, onManagerTime, timeTickets }: Pick<RunAgentOptions, 'clock' | 'onManagerTime' | 'timeTickets'>,

@@ -31,7 +31,7 @@ export interface JoinRule extends StoredRights {
   readonly createdAt: number
 }
 
-/** A stored rule with `ownZoneOnly` also has `readOnly`. Release 0.5 refuses the jobs of a read-only rule with a zone. */
+/** A stored rule with `ownZoneOnly` also has `readOnly`. That mark is part of the stored form, and limits nothing. */
 export const rightsOfRule = (rule: JoinRule): StoredRights =>
   parseRights(rule.ownZoneOnly ? { ...rule, readOnly: false } : rule)
 
@@ -45,7 +45,7 @@ export interface JoinRuleNode {
   readonly isPod: boolean
   /** The hash of the key with which the node has joined. */
   readonly keyHash: string
-  /** The hash of the rejoin secret in the node's directory. Absent if the node or the manager was of release 0.3. */
+  /** The hash of the rejoin secret in the node's directory. A join from release 0.3 lacks it. */
   readonly secretHash?: string
 }
 

@@ -30,7 +30,7 @@ export const jobOf = (limits: OperatorLimits, operatorId: string): OperatorLimit
 export const hasAllRights = ({ zone, readOnly, publishOnly }: OperatorRights): boolean =>
   zone === undefined && readOnly !== true && publishOnly !== true
 
-/** Validated rights. `publishOnly` comes with `readOnly`, so that release 0.5 does not give all rights for it. */
+/** Validated rights. `publishOnly` is always stored with `readOnly`. */
 export interface StoredRights {
   readonly zone?: string
   readonly ownZoneOnly?: true
@@ -57,8 +57,8 @@ export function parseRights({ zone, ownZoneOnly, readOnly, publishOnly }: Operat
 }
 
 /**
- * Returns the fingerprint under which a certificate is recorded. Release 0.5 opens a log with `ownZoneOnly`, and would
- * ignore that limit. It finds no certificate with this fingerprint, and so refuses the identity.
+ * Returns the fingerprint under which a certificate is recorded. With `ownZoneOnly` it is a derived one, so that a
+ * reader that ignores this limit finds no certificate, and refuses the identity.
  */
 export const recordedFingerprintOf = ({ ownZoneOnly }: OperatorRights, fingerprint: string): string =>
   ownZoneOnly === true ? createHash('sha256').update(`own zone only ${fingerprint}`).digest('hex') : fingerprint

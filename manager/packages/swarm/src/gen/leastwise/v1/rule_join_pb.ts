@@ -267,8 +267,6 @@ export const RuleJoin: GenService<{
   serviceDesc(file_leastwise_v1_rule_join, 0);
 
 /**
- * A manager of 0.3 does not have this service.
- *
  * @generated from service leastwise.v1.IdentityStanding
  */
 export const IdentityStanding: GenService<{

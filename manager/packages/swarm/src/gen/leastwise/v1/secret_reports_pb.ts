@@ -262,8 +262,7 @@ export const SecretReports: GenService<{
     output: typeof AskResponseSchema;
   },
   /**
-   * Lists the names of the secrets that are granted to the node itself. A manager before release 0.4 answers
-   * UNIMPLEMENTED.
+   * Lists the names of the secrets that are granted to the node itself.
    *
    * @generated from rpc leastwise.v1.SecretReports.ListGranted
    */

@@ -23,10 +23,7 @@ export interface ReportOffers {
 
 export function createReportOffers(): ReportOffers {
   let open: ReportOffer | null = null
-  /**
-   * After one offer has failed, the session makes no other. Docker's managers and managers before release 0.4 ignore
-   * each offer.
-   */
+  /** After one offer has failed, the session makes no other. Docker's managers ignore each offer. */
   let wasDeclined = false
   return {
     offer: async (reports) => {
