@@ -1,5 +1,7 @@
-// `openSecrets` checks its options, opens the encrypted state, and connects the parts of this folder, which have the
-// rules. It needs a CA, because only the CA knows whether a node is evicted, and which zone it has.
+// `openSecrets` checks its options, opens the encrypted state, and connects the parts in `secrets/`, which have the
+// rules. `put` and `grant` are in `change-secrets.ts`, and `serve-assignments.ts` answers the workers.
+//
+// The block needs a CA, because only the CA knows whether a node is evicted, and which zone it has.
 
 import {
   BOOLEAN,

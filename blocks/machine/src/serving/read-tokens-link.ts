@@ -1,4 +1,5 @@
 // Reads the link of the join tokens for `serveHttps`. An application's own object with `redeem` has no link.
+// The link serves only the health check and the comparison of roots. A token is redeemed without it.
 
 import { checkLinkVersion, TOKENS_LINK, type TokensLink } from '@leastwise/storage/block/block-links.ts'
 

@@ -1,5 +1,8 @@
 // Finds who signs under each root of the CA: a stored key, a key or signer from the options, or an external CA. A given
 // key must belong to its root, and each result of an application's signer or an external CA is verified.
+//
+// With a key or signer, `localAuthority` calls the pure `issueCertificate`. It lies in the package `external`, because
+// it has the same interface as an external CA.
 
 import {
   awaitUnlessAborted,

@@ -4,6 +4,8 @@
 // certificate that nobody has seen yet. A commit then repeats all checks on the newest state, and stores the draft if
 // it still fits. Only a stored certificate is returned. A repeated request, from a machine that has missed the answer,
 // gets its stored certificate again, and needs no draft.
+//
+// An issuer of `ca-issuers.ts` signs the draft, and `store-certificate.ts` has the commit.
 
 import { formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
