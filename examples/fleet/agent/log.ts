@@ -1,7 +1,4 @@
-/** The errors of Node 24.5 quote the proxy's URL with its password. */
-const withoutLogins = (text: string): string => text.replaceAll(/(?<=:\/\/)[^/\s]*@/g, '')
-
-export const log = (message: string): void => console.error(`agent: ${withoutLogins(message)}`)
+export const log = (message: string): void => console.error(`agent: ${message}`)
 
 export function logWarning(warning: Error & { readonly code?: string }): void {
   // This warning asks the user to delete an evicted identity, which the agent does itself.

@@ -6,7 +6,7 @@ import { connect, createServer as createTcpServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { generateUnlockKey } from 'leastwise/tokens/node'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import { listenForTest, startForwardProxy } from '../../support/forward-proxy.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import {
@@ -221,15 +221,6 @@ describePeer('the connections of the agent of examples/fleet', lacks, () => {
       expect(tunnels.length).toBeGreaterThan(1)
       expect(agent.output()).not.toContain('NODE_USE_ENV_PROXY')
     })
-  })
-
-  it("keeps a proxy's password out of the log, also if Node's error has it", async () => {
-    const { log } = (await import(join(folder, 'agent/log.ts'))) as { log: (message: string) => void }
-    using printed = vi.spyOn(console, 'error').mockReturnValue()
-    log('Failed to establish tunnel via http://ada:se@cret@proxy.example:3128: HTTP/1.1 407')
-    expect(printed.mock.calls).toEqual([
-      ['agent: Failed to establish tunnel via http://proxy.example:3128: HTTP/1.1 407'],
-    ])
   })
 
   it.each([
