@@ -52,11 +52,11 @@ describe('the links of the console', () => {
     for (const end of [`/tasks/${taskId}`, '/secrets/gone-not', '/audit']) expect([...urls].join()).toContain(end)
   })
 
-  it('leave out the sections that a manager object of release 0.4 cannot fill', async () => {
-    const { audit: _audit, operators: _operators, ...former } = manager
-    const readFormer = createPageReader({ ...former, tasks: { list: () => manager.tasks.list() } })
-    const { status, text } = await readFormer(`/tasks/${taskId}`)
-    expect([status, /Audit|Operators/.test(text), (await readFormer('/audit')).status]).toEqual([200, false, 404])
+  it('leave out the sections that need an optional call which the manager object lacks', async () => {
+    const { audit: _audit, operators: _operators, ...reduced } = manager
+    const readReduced = createPageReader({ ...reduced, tasks: { list: () => manager.tasks.list() } })
+    const { status, text } = await readReduced(`/tasks/${taskId}`)
+    expect([status, /Audit|Operators/.test(text), (await readReduced('/audit')).status]).toEqual([200, false, 404])
   })
 })
 

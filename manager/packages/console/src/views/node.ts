@@ -66,8 +66,7 @@ function renderOrigin({ joinRule, tokenId }: Node): Content {
 }
 
 async function renderCertificate(pem: string | undefined, now: number): Promise<Content> {
-  if (pem === undefined)
-    return html`<p class="empty">The node waits for a certificate, or the manager is older than version 0.4.</p>`
+  if (pem === undefined) return html`<p class="empty">The node waits for a certificate.</p>`
   const certificate = toX509Certificate(pem)
   const names = certificate.getExtension(ALTERNATIVE_NAMES) as AlternativeNames | null
   const { name, namedCurve } = certificate.publicKey.algorithm as Partial<EcKeyAlgorithm>

@@ -49,7 +49,7 @@ export interface IncidentResponses<State, Command, Cluster> {
   /**
    * The log has lost its newest entries, by a restore or a rollback. Which revoked rights are valid again? Which
    * counters does somebody else remember? A counter must continue above all lost numbers: see `last-restore.ts`.
-   * The commands must give only events that every released manager can read.
+   * The commands must give only events that a manager of the previous release can read.
    */
   readonly restore: IncidentResponse<State, Command, Restore<Cluster>>
   /**
