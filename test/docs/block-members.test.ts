@@ -9,7 +9,7 @@ import { tempDir } from '../support/temp-dir.ts'
 
 /** The guides of each block. */
 const GUIDES: Readonly<Record<string, readonly string[]>> = {
-  ca: ['ca', 'nodes', 'other-software', 'pure-calls'],
+  ca: ['ca', 'nodes', 'other-software', 'pure-calls', 'services'],
   tokens: ['nodes'],
   secrets: ['secrets'],
   identity: ['nodes', 'mutual-tls', 'other-software', 'pure-calls'],

@@ -114,28 +114,35 @@ describe('ca.serviceBundle', () => {
 })
 
 describe('a root rotation', requires('tmpfs'), () => {
-  it('changes each key, ends the old service root, and fails no call', async () => {
-    const replica = await openReplica()
-    const billing = await (await openWorker(replica)).start('billing')
-    const webTask = await (await openWorker(replica)).start('web')
-    const [url, web] = [await serveAs(await serviceOf(billing)), await serviceOf(webTask)]
-    const [oldFiles, oldLeaf] = [
-      { ...filesOf(webTask), servername: 'billing', rejectUnauthorized: false },
-      leafOf(webTask),
-    ]
-    const isCut = await openStream(url, oldFiles)
+  it.each([false, true])(
+    'changes each key, ends the old service root, and fails no call, with exposed %s',
+    { timeout: 120_000 },
+    async (exposed) => {
+      const replica = await openReplica()
+      const billing = await (await openWorker(replica)).start('billing')
+      const webTask = await (await openWorker(replica)).start('web')
+      const [url, web] = [await serveAs(await serviceOf(billing)), await serviceOf(webTask)]
+      const [oldFiles, oldLeaf] = [
+        { ...filesOf(webTask), servername: 'billing', rejectUnauthorized: false },
+        leafOf(webTask),
+      ]
+      const isCut = await openStream(url, oldFiles)
 
-    await replica.ca.rotateRoot()
-    await until('the cut of the stream under the old root', async () => {
-      expect(await call(url, web.clientOptions({ service: 'billing' }))).toContain('"web"')
-      await sleep(50)
-      return isCut()
-    })
-    expect(replica.ca.nextRoot).toBeNull()
-    expect(leafOf(webTask).publicKey.equals(oldLeaf.publicKey)).toBe(false)
-    expect(filesOf(billing).ca).toBe(await replica.ca.serviceBundle())
-    expect(await call(url, oldFiles)).toMatch(FAILED)
-  })
+      const began = performance.now()
+      await replica.ca.rotateRoot({ exposed })
+      await until('the cut of the stream under the old root', async () => {
+        expect(await call(url, web.clientOptions({ service: 'billing' }))).toContain('"web"')
+        await sleep(50)
+        return isCut()
+      })
+      // Only the requests under a leaked root get no time to finish.
+      expect(performance.now() - began < 30_000).toBe(exposed)
+      expect(replica.ca.nextRoot).toBeNull()
+      expect(leafOf(webTask).publicKey.equals(oldLeaf.publicKey)).toBe(false)
+      expect(filesOf(billing).ca).toBe(await replica.ca.serviceBundle())
+      expect(await call(url, oldFiles)).toMatch(FAILED)
+    },
+  )
 
   it.each([
     [false, 'admitted'],
