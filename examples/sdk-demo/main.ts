@@ -20,7 +20,7 @@ docs/guides/programs.md#develop-on-a-laptop.`
 
 const WITHOUT_ISOLATION = `
 Not shown: the isolation of jobs, which ran as plain child processes here.
-It needs root or user namespaces: see docs/guides/programs.md#systems-and-runtimes.`
+It needs root or user namespaces: see docs/guides/programs.md#tasks-on-each-system.`
 
 const WITHOUT_SIGNED_JOBS = `
 Not shown: step 7, in which a worker refuses the job of a compromised server.

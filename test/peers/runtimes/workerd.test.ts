@@ -35,7 +35,9 @@ const config :Workerd.Config = (
 
 /** Bundles the Worker with the file `ca-key.mjs` of the page. */
 async function bundleWorker(): Promise<string> {
-  const { text } = blocks(readPage('guides/pure-calls.md')).find((block) => block.text.startsWith('// ca-key.mjs'))!
+  const { text } = blocks(readPage('reference/compatibility.md')).find((block) =>
+    block.text.startsWith('// ca-key.mjs'),
+  )!
   const pageFile = join(import.meta.dirname, 'ca-key.mjs')
   await using bundler = await rolldown({
     input: join(import.meta.dirname, '../support/in-workerd.mjs'),

@@ -1,4 +1,4 @@
-// A Cloudflare Worker that follows docs/guides/pure-calls.md. It keeps its CA in a Durable Object.
+// A Cloudflare Worker that follows docs/reference/compatibility.md. It keeps its CA in a Durable Object.
 
 import { createCaKey, openCaKey } from 'ca-key.mjs'
 import { issueCertificate, openAuthority, parseCertificate, selfSignedRoot } from 'leastwise/identity'

@@ -94,7 +94,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     ['renew', 'docs/guides/nodes.html'],
     ['Raft', 'docs/guides/raft.html'],
     ['backup', 'docs/operations/outages.html'],
-    ['FIPS', 'docs/guides/programs.html'],
+    ['FIPS', 'docs/reference/compatibility.html'],
     ['secret expire', 'docs/guides/secrets.html'],
     ['SECRET_WRONG_ZONE', 'docs/reference/errors.html'],
   ])('finds "%s" first in %s, and in no page of the manager', async (query, expected) => {
