@@ -30,7 +30,7 @@ describe('a task without root, if /etc/resolv.conf links out of its view', requi
     const script = join(tempDir(), 'view.sh')
     writeFileSync(script, closedViewScript())
     const machine = ['--mount', 'sh', '-c', ON_WSL, 'sh', target, mode]
-    const viewArguments = ['mount', '', '', 'mode=0755', '0']
+    const viewArguments = ['mount', '', '', 'mode=0755', '0:0', '0']
     const view = ['unshare', '--map-root-user', '--mount', '--pid', '--fork', 'sh', script, ...viewArguments]
     const task = ['sh', '-c', 'cat /etc/resolv.conf /mnt/wsl/other 2>/dev/null || :']
     expect(execFileSync('unshare', [...machine, ...view, ...task], { encoding: 'utf8' })).toBe(expected)

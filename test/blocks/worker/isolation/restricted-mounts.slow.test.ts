@@ -14,7 +14,7 @@ describe('a task without root, on a machine with restricted mounts', requires('m
     const script = join(tempDir(), 'view.sh')
     writeFileSync(script, closedViewScript())
     const machine = ['--mount', 'sh', '-ec', `${restrict}; exec "$@"`, 'sh']
-    const viewArguments = ['mount', '', '', 'mode=0755', '0']
+    const viewArguments = ['mount', '', '', 'mode=0755', '0:0', '0']
     const view = ['unshare', '--map-root-user', '--mount', '--pid', '--fork', 'sh', script, ...viewArguments]
     const mounts = execFileSync('unshare', [...machine, ...view, 'cat', '/proc/self/mountinfo'], { encoding: 'utf8' })
     expect(mounts).toContain(` ${directory} ro,nosuid,nodev,`)
