@@ -98,10 +98,16 @@ interface Account {
   readonly covered: readonly string[]
 }
 
-/** `mount -a` would skip a cover with the usual name `tmpfs`, if the hidden directory is such a mount itself. */
+/**
+ * `mount -a` skips a line without a word if the machine lists a mount with the same source and path, even a covered one.
+ * It compares the paths as text, and no listed path begins with `/./`.
+ */
+const neverSkipped = (path: string): string => `/.${path}`
+
+/** The name differs from that of the closed view's covers, which a worker inside this task would otherwise skip. */
 function hidingLine({ real, isDirectory }: Location): string {
-  if (isDirectory) return mountLine('hidden', real, 'tmpfs', 'size=64k,mode=0755,nosuid,nodev,noexec')
-  return mountLine('/dev/null', real, 'none', 'bind')
+  if (isDirectory) return mountLine('cover', neverSkipped(real), 'tmpfs', 'size=64k,mode=0755,nosuid,nodev,noexec')
+  return mountLine('/dev/null', neverSkipped(real), 'none', 'bind')
 }
 
 /** A temporary directory gets no mount if the machine lacks it, or if it lies below a directory that is covered. */
@@ -110,14 +116,14 @@ function temporaryLines(covered: readonly string[], hidden: readonly Location[])
   const covers = [...hidden, ...directories].map(({ real }) => real)
   return directories
     .filter(({ real }) => !isWithin(dirname(real), covers))
-    .map(({ path, real }) => mountLine(IN_ACCOUNT + path, real, 'none', 'bind'))
+    .map(({ path, real }) => mountLine(IN_ACCOUNT + path, neverSkipped(real), 'none', 'bind'))
 }
 
 export function openView(request: ViewRequest, { user, home, covered }: Account): View {
   const { mount, deliveryRoot, source, place, hide } = request
   const hidden = hide.map(locate).filter(({ real }) => !isOfProcess(real))
   // The home is mounted last, because its path lies below a temporary directory.
-  const homeLine = mountLine(`${IN_ACCOUNT}/home`, home, 'none', `bind,${MADE}`)
+  const homeLine = mountLine(`${IN_ACCOUNT}/home`, neverSkipped(home), 'none', `bind,${MADE}`)
   const own = [...hidden.map(hidingLine), ...temporaryLines(covered, hidden), homeLine].join('\n')
   const options = `mode=0755,nosuid,nodev,${tmpfsLimits()}`
   const files = hidden.flatMap(({ real, isDirectory }) => (isDirectory ? [] : [real]))
