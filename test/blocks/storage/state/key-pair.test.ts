@@ -49,6 +49,18 @@ it('lock returns to the replaced key, and a pair can then repeat the change', as
   expect(await keysThatOpen(store)).toEqual([NEXT])
 })
 
+it('warns in round 2 if round 1 has locked a state that round 2 created, and lock repairs that', async () => {
+  const warnings = collectWarnings()
+  const store = memoryStore()
+  await openTable({ store, unlockKey: [NEXT, PREVIOUS] })
+  await openTable({ store, unlockKey: [PREVIOUS, NEXT] })
+  const server = await openTable({ store, unlockKey: [NEXT, PREVIOUS] })
+  expect(await keysThatOpen(store)).toEqual([PREVIOUS])
+  expect(warnings()).toEqual([expect.stringContaining('call lock')])
+  await server.lock({ unlockKey: NEXT })
+  expect(await keysThatOpen(store)).toEqual([NEXT])
+})
+
 it('the next change retires the key that it replaces', async () => {
   collectWarnings()
   const store = await storeAfterChange()
