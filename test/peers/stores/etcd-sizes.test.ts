@@ -63,8 +63,9 @@ describePeer("the blocks under etcd's default limits", LACK_FOR_ETCD, () => {
     await first.close()
 
     const directory = tempDir()
-    await moveBlocks({ from: inEtcd('/large/'), to: { directory }, unlockKey })
-    await moveBlocks({ from: { directory }, to: inEtcd('/moved/'), unlockKey })
+    const blocks = ['ca', 'secrets'] as const
+    await moveBlocks({ from: inEtcd('/large/'), to: { directory }, unlockKey, blocks })
+    await moveBlocks({ from: { directory }, to: inEtcd('/moved/'), unlockKey, blocks })
     const second = await open(inEtcd('/moved/'))
     await second.ca.sign(await newCsr(), newGrant())
     expect(await second.count()).toEqual([10_001, 99])
