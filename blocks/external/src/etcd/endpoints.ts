@@ -7,6 +7,7 @@ import { ClientSession } from '../connect/client-session.ts'
 import type { EtcdClientOptions } from './client-options.ts'
 import { EtcdLogError } from './errors.ts'
 import { KV, Lease, Watch } from './gen/etcdserverpb/rpc_pb.ts'
+import { type UnaryCall, unaryCall } from './unary-call.ts'
 
 /** The bytes that etcd may send ahead. The default of 64 KiB allows only 640 KB a second at a round trip of 100 ms. */
 const WINDOW_BYTES = 16 * 1024 * 1024
@@ -17,7 +18,12 @@ class EtcdSession extends ClientSession {
 
 /** One member of etcd; connected to at the first call. */
 export interface Endpoint extends Disposable {
-  readonly kv: Client<typeof KV>
+  readonly kv: {
+    readonly [Name in 'compact' | 'range' | 'txn']: UnaryCall<
+      (typeof KV.method)[Name]['input'],
+      (typeof KV.method)[Name]['output']
+    >
+  }
   readonly watch: Client<typeof Watch>
   readonly lease: Client<typeof Lease>
 }
@@ -92,7 +98,11 @@ export function openEndpoints(options: EtcdClientOptions): readonly Endpoint[] {
       readMaxBytes: MAX_ANSWER_BYTES,
     })
     return {
-      kv: createClient(KV, transport),
+      kv: {
+        range: unaryCall(sessionManager, KV.method.range, MAX_ANSWER_BYTES),
+        txn: unaryCall(sessionManager, KV.method.txn, MAX_ANSWER_BYTES),
+        compact: unaryCall(sessionManager, KV.method.compact, MAX_ANSWER_BYTES),
+      },
       watch: createClient(Watch, transport),
       lease: createClient(Lease, transport),
       [Symbol.dispose]: () => {

@@ -28,7 +28,8 @@ const UNUSABLE_PEM = 'ERR_OSSL_'
 /** The other side has answered the handshake, and not with TLS. */
 const NO_TLS = /^(?:EPROTO|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/
 
-const CLOSED = /stream closed with error code CANCEL|ECONNRESET|EPIPE|disconnected before secure/
+const CLOSED =
+  /closed without an answer|stream closed with error code CANCEL|ECONNRESET|EPIPE|disconnected before secure/
 
 type Meaning = readonly [code: EtcdLogError['code'], message: string]
 
