@@ -20,15 +20,19 @@ import { isExposed } from './ca-rotation.ts'
 
 const ports = { random: systemRandom, digest: systemDigest, verifier: systemVerifier }
 
-/** Signs the service root for the key of `issuer`. If the state has a service root already, that one cross-signs it. */
+/**
+ * Signs the service root for the key of `issuer`. If the state has a service root already, that one cross-signs it,
+ * unless its key has moved to an external CA.
+ */
 export async function signNextServiceRoot(state: CaState, issuers: Issuers, issuer: Authority): Promise<ServiceRoot> {
   const root = await signServiceRoot(issuer, authorityOf(state).clusterId, ports)
   const [presentRoot] = state.serviceRoots
   if (presentRoot === undefined) return { certificate: root.pem, crossSigned: '' }
-  const { signer } = await localIssuerOf(issuers, state, authorityOf(state).roots[0].certificate)
+  const { local } = await issuers.forRoot(state, authorityOf(state).roots[0].certificate)
+  if (local === null) return { certificate: root.pem, crossSigned: '' }
   // The copy is valid whenever both roots are.
   const terms = { serial: systemRandom.bytes(SERIAL_BYTES), now: root.notBefore, lifetimeMs: Infinity }
-  const parties = { root, issuer: parseCertificate(presentRoot.certificate), signer }
+  const parties = { root, issuer: parseCertificate(presentRoot.certificate), signer: local.signer }
   const crossSigned = await crossSignRoot({ ...parties, ...terms, verifier: systemVerifier })
   return { certificate: root.pem, crossSigned: crossSigned.pem }
 }

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import { createServer, get, type RequestOptions } from 'node:https'
 import { join } from 'node:path'
-import type { Signer } from 'leastwise/identity'
+import type { Clock, Signer } from 'leastwise/identity'
 import {
   type BlockEvent,
   type CaOptions,
@@ -40,12 +40,13 @@ export async function openReplica(
 }
 export type Replica = Awaited<ReturnType<typeof openReplica>>
 
-type Home = Pick<ReturnType<typeof newStorage>, 'store'> | { readonly directory: string }
+type Place = Pick<ReturnType<typeof newStorage>, 'store'> | { readonly directory: string }
+type Home = Place & { readonly clock?: Clock; readonly url?: readonly string[] }
 
 /** A worker without `receiveSecrets`, whose requests a test sends itself. */
 export async function joinNode(replica: Replica, zone: string | null = 'pay', home: Home = { store: memoryStore() }) {
   const { token } = await replica.tokens.create({ role: 'worker', ...(zone !== null && { zone }) })
-  return closedAtEnd(await openIdentity({ ...home, url: replica.url, token, onRenewalFailed: () => undefined }))
+  return closedAtEnd(await openIdentity({ url: replica.url, ...home, token, onRenewalFailed: () => undefined }))
 }
 export type Node = Awaited<ReturnType<typeof joinNode>>
 
@@ -136,8 +137,7 @@ export async function requestService(replica: Replica, node: Node, grant: string
 }
 
 /** A key service. `before` runs ahead of each signature of a service's certificate, and may wait or throw. */
-export function keyService() {
-  const key = createNodeKey()
+export function keyService(key = createNodeKey()) {
   const hooks = { before: (): unknown => undefined }
   const sign: Signer['sign'] = async (data) => {
     if (Buffer.from(data).includes('/service/')) await hooks.before()
