@@ -4,16 +4,16 @@
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { isNodeId, type NodeId } from '@leastwise/identity/certificate/node-identity.ts'
-import { type EvictionSet, emptyEvictionSet, withEvictions } from '@leastwise/membership/eviction/eviction-set.ts'
+import { type EvictionSet, withEvictions, withLongestLasting } from '@leastwise/membership/eviction/eviction-set.ts'
 import { encodeEvictionView } from '@leastwise/membership/eviction/view-codec.ts'
-import { MAX_SECRET_BYTES } from '@leastwise/secrets/limits.ts'
 import type { IdentityEvictions } from '../identity/identity-evictions.ts'
 
 export type WorkerEvictions = Pick<IdentityEvictions, 'held' | 'namedLosses'>
 
-// Limit: evictions that a service learns of. Allowed: about 40,000.
-// Beyond it: the worker warns, and only the expiry ends the certificates of further evicted workers.
-const MAX_FILE_BYTES = MAX_SECRET_BYTES
+/** So many fit into the file, which is no larger than a secret. */
+// Limit: evictions that a service learns of.
+// Beyond it: the worker warns, and leaves out those that expire first.
+const MAX_SERVICE_EVICTIONS = 40_000
 
 /** A lost eviction has no end. It lasts until the server no longer names it. */
 const LOST_EVICTION = { kind: 'node', reason: 'unspecified', at: 0, until: Number.MAX_SAFE_INTEGER } as const
@@ -36,14 +36,13 @@ export function encodeServiceEvictions({ held, namedLosses }: WorkerEvictions): 
     encodedSet = set
     encodedLosses = lostIds
     const losses = [...(lostIds ?? [])].filter(isIdOfNode).map((nodeId) => ({ ...LOST_EVICTION, nodeId }))
-    const nextContent = encode(withEvictions(set, losses))
-    if (nextContent.length <= MAX_FILE_BYTES) content = nextContent
-    else
+    const evictions = withEvictions(set, losses)
+    if (evictions.size > MAX_SERVICE_EVICTIONS)
       emitWarning(
         'the evictions exceed the file service-evictions, so services miss some; use a short serviceLifetimeMs',
         { code: 'LEASTWISE_SERVICE_FILES' },
       )
-    content ??= encode(emptyEvictionSet)
+    content = encode(withLongestLasting(evictions, MAX_SERVICE_EVICTIONS))
     return content
   }
 }
