@@ -92,7 +92,7 @@ export const PLANTED_FAULTS = {
   'token-survives-rotation': {
     shape: 1,
     isTheft: true,
-    edits: [['tokens', 'storedBundleHash === bundleHash', 'PLANTED || $&']],
+    edits: [['tokens', 'storedBundleHash !== bundleHash', '!PLANTED && $&']],
   },
   'forgery-renewed': {
     shape: 1,

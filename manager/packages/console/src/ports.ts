@@ -204,7 +204,7 @@ export const SECRET_PROGRAMS: unique symbol = Symbol.for('leastwise.secretProgra
 
 /** The read-only calls that the console uses. The results of `openManager` and `connectManager` have them. */
 export interface ConsoleManager {
-  /** @internal */
+  /** @hidden */
   readonly [SECRET_PROGRAMS]?: () => Answer<{
     readonly taskIds: readonly string[]
     readonly services: readonly string[]

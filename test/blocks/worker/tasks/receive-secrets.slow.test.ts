@@ -245,7 +245,8 @@ describe('receiveSecrets', () => {
       for (const taskId of taskIds) report(new Error('full'), taskId)
       endRound()
     }
-    expect(emit.mock.calls.flat()).toEqual(['a', 'b', 'b'].map((id) => `receiveSecrets: task ${id}: full`))
+    const warningOf = (id: string) => [`receiveSecrets: task ${id}: full`, { code: 'LEASTWISE_WORKER_ERROR' }]
+    expect(emit.mock.calls).toEqual(['a', 'b', 'b'].map(warningOf))
   })
 
   it('gives the files to owner, and to no other user', requires('root'), async () => {
