@@ -228,6 +228,41 @@ describe('a list in the option url', () => {
     await expect(join({ url: [foreign.url, DOWN], ...waiting })).rejects.toThrowCode('MANAGER_UNREACHABLE')
   })
 
+  /** Asks a list whose first server answers so, and then the servers that `others` names. */
+  async function askAfter(status: number, code: string, others: 'healthy' | 'down' | 'none') {
+    const { me } = await openServer()
+    const asked = vi.fn<RequestListener>((_, response) => response.writeHead(status).end(JSON.stringify({ code })))
+    const url = await otherServer(me, asked)
+    const healthy = await otherServer(me, (_request, response) => response.end('answer'))
+    const servers = openServerList({ healthy: [url, healthy], down: [DOWN, url], none: [url] }[others])
+    const via = { ...me.clientOptions(), signal: NEVER }
+    const ask = async () => await servers(async (server) => await sendMessage(server, 'secrets', {}, via), NEVER)
+    return { ask, asked }
+  }
+
+  it.each(['PEER_EXPIRED', 'PEER_ISSUER_UNFIT', 'PEER_NOT_YET_VALID', 'RECOVERY_CHALLENGE_EXPIRED'])(
+    'leaves a server that refuses with %s, because its clock may be wrong',
+    async (code) => {
+      const { ask, asked } = await askAfter(403, code, 'healthy')
+      expect([await ask(), await ask(), asked.mock.calls.length]).toEqual(['answer', 'answer', 1])
+      const message: unknown = expect.stringContaining('check the clocks')
+      await expect((await askAfter(403, code, 'none')).ask()).rejects.toMatchObject({ code, message })
+    },
+  )
+
+  it.each(['PEER_EVICTED', 'NODE_EVICTED'])('asks no second server after %s', async (code) => {
+    await expect((await askAfter(403, code, 'healthy')).ask()).rejects.toThrowCode('NODE_EVICTED')
+  })
+
+  it('names the server that has answered before the one that is down', async () => {
+    await expect((await askAfter(403, 'PEER_EXPIRED', 'down')).ask()).rejects.toMatchObject({
+      code: 'MANAGER_UNREACHABLE',
+      message: expect.stringMatching(/check the clocks.*ECONNREFUSED/) as string,
+      cause: { code: 'PEER_EXPIRED' },
+    })
+    await expect((await askAfter(503, '', 'down')).ask()).rejects.toThrow('the status 503')
+  })
+
   it('leaves a server that has used up the time of a request', async () => {
     const [servers, asked, late] = [openServerList(['https://a', 'https://b']), [] as string[], new AbortController()]
     const attempt = async ({ origin }: { readonly origin: string }): Promise<string> => {

@@ -1,7 +1,8 @@
 // Sends one request of the protocol, and tells an outage from a refusal. Only a verified server can refuse: a code from
 // the unverified route `trust` is never believed.
 //
-// A refusal is a response whose code names a fault of this machine, and is final. An outage is a failure that may pass.
+// A refusal is a response whose code names a fault of this machine. It is final, unless it depends on the server's
+// clock. An outage is a failure that may pass.
 
 import { once } from 'node:events'
 import type { ClientRequest, IncomingMessage } from 'node:http'
@@ -33,12 +34,18 @@ const CHECK_CLOCKS = 'check the clocks of both machines; if they agree, '
 /** At a join, the same url has just sent the right roots. */
 const PROXY_AT_JOIN = 'let your proxy pass TLS for the name swarm-manager, or give the option connect'
 const OTHER_ROOT = 'check whether the server has lost its data, or this machine has missed a root rotation'
+/** A server whose clock is wrong refuses a sound machine with these codes. */
+const CLOCK_REFUSALS: ReadonlySet<string> = new Set([
+  'PEER_EXPIRED',
+  'PEER_ISSUER_UNFIT',
+  'PEER_NOT_YET_VALID',
+  'RECOVERY_CHALLENGE_EXPIRED',
+])
 const REMEDIES: Readonly<Record<string, string>> = {
   CA_DIGEST_MISMATCH: "get a new token, and check that serveHttps has tokens with its own CA's trustBundle",
   NODE_EVICTED: 'to join again, remove the stored identity and give a new token',
   NODE_HAS_NO_HOSTS: 'give this node its names in the option hosts of openCa',
   NODE_HAS_NO_SERVICE: 'unless the task was released, release it and grant it again with its service',
-  RECOVERY_CHALLENGE_EXPIRED: 'check the clocks of both machines',
   RECOVERY_KEY_SUPERSEDED: 'the CA has another key for this node, so remove the stored identity and give a new token',
   ROUTE_UNKNOWN: 'call serveHttps with tokens and secrets on the server that has the CA',
   TOKEN_EXHAUSTED: NEW_TOKEN,
@@ -59,15 +66,20 @@ export interface Server {
 
 const refusals = new WeakSet<object>()
 
-/** Whether a verified manager has refused this machine. Another manager would do the same. */
+/** Whether a verified manager has refused this machine. */
 export const isRefusal = (error: unknown): boolean => refusals.has(Object(error) as object)
+
+/** Whether another manager would refuse this machine too. */
+export const isFinalRefusal = (error: unknown): boolean =>
+  isRefusal(error) && !CLOCK_REFUSALS.has(errorCodeOf(error) ?? '')
 
 /** Turns the code that a server has sent into an error with a remedy. */
 function refusalOf(url: URL, sentCode: string): IdentityError {
   // The server says `PEER_EVICTED` about this machine. Here, that code would mean that the server is evicted.
   const code =
     sentCode === 'PEER_EVICTED' ? 'NODE_EVICTED' : IDENTITY_ERROR_CODES.find((knownCode) => knownCode === sentCode)
-  const remedy = REMEDIES[code ?? ''] ?? 'look that code up in the list of errors'
+  const clocks = CLOCK_REFUSALS.has(sentCode) ? CHECK_CLOCKS : ''
+  const remedy = REMEDIES[code ?? ''] ?? `${clocks}look that code up in the list of errors`
   const error = new IdentityError(code ?? 'REQUEST_REFUSED', `${url.href} has refused with ${sentCode}; ${remedy}`)
   // A missing route is not final, because another server may have it.
   if (code !== 'ROUTE_UNKNOWN') refusals.add(error)

@@ -1,9 +1,10 @@
-// Checks the option `url`, and fails over between its servers. A refusal by a verified manager is final, and any other
-// failure leads to the next server.
+// Checks the option `url`, and fails over between its servers. A refusal by a verified manager is final, unless it
+// depends on that server's clock. Any other failure leads to the next server.
 
-import { errorCodeOf } from '@leastwise/base'
+import { asError, errorCodeOf } from '@leastwise/base'
+import { unreachable } from '@leastwise/mtls/streams/stream-tunnel.ts'
 import { OUTDATED } from '@leastwise/storage/block/block-links.ts'
-import { isRefusal, type Server } from './send-message.ts'
+import { isFinalRefusal, isRefusal, type Server } from './send-message.ts'
 
 /** A server during one request. */
 export interface ListedServer extends Server {
@@ -23,6 +24,17 @@ export interface AskServers {
 /** Whether a failure may pass by itself. */
 export const isOutage = (error: unknown): boolean =>
   errorCodeOf(error) === 'MANAGER_UNREACHABLE' || (Object(error) as Partial<Error>).name === 'TimeoutError'
+
+/** Returns the error of a request that has failed at each server. A server that has answered explains the most. */
+function failureOfAll(errors: readonly unknown[]): unknown {
+  const answer = errors.find(isRefusal) ?? errors.find((error) => !isOutage(error))
+  const outages = errors.filter(isOutage).map((error) => asError(error))
+  // An outage without a cause is a response, such as the status 503.
+  const outage = outages.find(({ cause }) => cause === undefined) ?? outages[0]
+  if (answer === undefined || outage === undefined) return answer ?? outage
+  // The caller retries only after an outage. So this is one, or a wrong server would end the wait for a right one.
+  return unreachable(`${asError(answer).message}; also, ${outage.message}`, answer)
+}
 
 /** Says what is wrong with a URL, or returns null. It quotes nothing, because a URL may have a password. */
 function problemOf(text: string): string | null {
@@ -98,7 +110,7 @@ export function openServerList(url: unknown): AskServers {
         if (errors.length > 0) currentIndex = index
         return result
       } catch (error) {
-        if (isRefusal(error)) throw error
+        if (isFinalRefusal(error)) throw error
         errors.push(error)
         // The server is left even if the caller's time has run out. The exception is `OUTDATED`: the caller has aborted
         // only because it wants to send another request, which is no fault of the server.
@@ -106,9 +118,7 @@ export function openServerList(url: unknown): AskServers {
         if (signal.aborted) break
       }
     }
-    // The caller retries after an outage. So an outage is preferred, or one wrong address would end the wait for a
-    // right one that is down.
-    throw errors.find(isOutage) ?? errors[0]
+    throw failureOfAll(errors)
   }
   return Object.assign(ask, { leave })
 }
