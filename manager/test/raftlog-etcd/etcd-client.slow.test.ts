@@ -11,7 +11,7 @@ import { KV, Lease, RangeRequest_SortOrder, Watch } from '../../../blocks/extern
 import { identityOf, listen } from '../../../test/blocks/mtls/support/tls-support.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
 
-const NO_TLS = { trustBundle: '', certificateChain: '', privateKey: '' }
+const NO_TLS = { trustBundle: '-----BEGIN CERTIFICATE-----', certificateChain: '', privateKey: '' }
 const call = { signal: new AbortController().signal }
 const put = (key: string) => ({ compare: [], success: [{ kind: 'put', key, value: new Uint8Array(1) }] }) as const
 

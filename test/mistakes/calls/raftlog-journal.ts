@@ -1,6 +1,8 @@
 import { generateUnlockKey, type Journal, memoryStore, type Store } from 'leastwise/raftlog/node'
+import * as stores from 'leastwise/stores'
 import { expect } from 'vitest'
 import { entry } from '../support/catalogue.ts'
+import { SECRET } from '../support/entry.ts'
 import { bytesOf, data, isSecret, newPath } from '../support/logs.ts'
 import { port } from '../support/values.ts'
 
@@ -137,4 +139,14 @@ entry('the ready-made stores', async ({ raftlog, fails }) => {
   expect(sent).toContain(true)
   raftlog.storeTables('postgres', { prefix: 'shop_' })
   return sent
+})
+
+entry('the store in etcd', async ({ watch, fails }) => {
+  const { etcdClient, etcdStore } = watch({ etcdClient: stores.etcdClient, etcdStore: stores.etcdStore })
+  // A key that cannot be used fails the first call, before any connection.
+  const tls = { trustBundle: '-----BEGIN CERTIFICATE-----', certificateChain: 'none', privateKey: SECRET }
+  const etcd = etcdClient({ endpoints: ['https://127.0.0.1:1'], tls })
+  const store = etcdStore(etcd, { prefix: '/shop/', history: 'keep' })
+  expect(await fails(async () => await store.append('ca', 0, data))).toMatchObject({ code: 'ETCD_UNTRUSTED' })
+  await etcd.close()
 })

@@ -2,7 +2,15 @@
 
 import { copySettings } from '@leastwise/base'
 import { readOptions } from '@leastwise/base/arguments/read-options.ts'
-import { listOf, numberRule, OBJECT, optional, STRING, STRING_OR_BYTES } from '@leastwise/base/arguments/rules.ts'
+import {
+  listOf,
+  numberRule,
+  OBJECT,
+  optional,
+  STRING,
+  STRING_OR_BYTES,
+  textRule,
+} from '@leastwise/base/arguments/rules.ts'
 
 /** The key of the option of `etcdClient` that allows addresses that begin with `http:`. */
 export const allowClearText: unique symbol = Symbol.for('leastwise.allowClearText')
@@ -18,7 +26,7 @@ export interface EtcdClientOptions {
     /** The client's certificate, followed by its intermediate certificates. */
     readonly certificateChain: string
     readonly privateKey: string
-    /** The name that the members' certificates must have. The default is the host of each address. */
+    /** The name that the members' certificates must have. It is no IP address. The default is the host of each address. */
     readonly serverName?: string
   }
   /** The time limit of one call to one member. The default is 2 seconds. */
@@ -29,6 +37,10 @@ export interface EtcdClientOptions {
    */
   readonly [allowClearText]?: true
 }
+
+const CERTIFICATE_IN_PEM = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----/
+/** TLS allows no IP address as the name of a server. */
+const IP_ADDRESS = /^\d+(?:\.\d+){3}$|:/
 
 function originOf(endpoint: string, options: EtcdClientOptions): string {
   const url = URL.parse(endpoint)
@@ -59,7 +71,11 @@ export function readClientOptions(given: EtcdClientOptions): EtcdClientOptions {
     trustBundle: STRING_OR_BYTES,
     certificateChain: STRING_OR_BYTES,
     privateKey: STRING_OR_BYTES,
-    serverName: optional(STRING),
+    serverName: optional(textRule('a host name, and no IP address', (name) => !IP_ADDRESS.test(name))),
   })
+  if (!CERTIFICATE_IN_PEM.test(Buffer.from(tls.trustBundle).toString()))
+    throw new TypeError(
+      'etcdClient: tls.trustBundle has no certificate in PEM; give the text of the file, not its path',
+    )
   return { ...options, endpoints, tls: copySettings({ ...tls }) }
 }

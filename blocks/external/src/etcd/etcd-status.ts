@@ -28,10 +28,20 @@ const UNUSABLE_PEM = 'ERR_OSSL_'
 /** The other side has answered the handshake, and not with TLS. */
 const NO_TLS = /^(?:EPROTO|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/
 
+/** The other side speaks TLS, and no HTTP/2. */
+const NO_HTTP2 = 'ALERT_NO_APPLICATION_PROTOCOL'
+/** Node's advice does not help here, because the client trusts only `trustBundle`. */
+const SYSTEM_CA_ADVICE = /; if the root CA is installed locally.*/
+
 const CLOSED =
   /closed without an answer|stream closed with error code CANCEL|ECONNRESET|EPIPE|disconnected before secure/
 
 type Meaning = readonly [code: EtcdLogError['code'], message: string]
+
+const OTHER_SERVICE: Meaning = [
+  'ETCD_UNREACHABLE',
+  "another service has answered; check that the endpoints have etcd's port for clients",
+]
 
 /** What a failure of the connection means. Returns null if the call has failed for another reason. */
 function explainConnection(error: unknown): Meaning | null {
@@ -39,11 +49,15 @@ function explainConnection(error: unknown): Meaning | null {
     if (code.startsWith(UNUSABLE_PEM))
       return ['ETCD_UNTRUSTED', "the client's certificate or key cannot be used; give a matching pair as PEM"]
     if (UNTRUSTED.test(code) && code.startsWith('ERR_SSL_'))
-      return ['ETCD_UNTRUSTED', "etcd has refused the client's certificate; check its issuer, its dates and its usage"]
+      return [
+        'ETCD_UNTRUSTED',
+        "etcd has refused the client's certificate, or this is etcd's peer port; check the port, and the certificate's issuer, dates and usage",
+      ]
     if (UNTRUSTED.test(code))
       return ['ETCD_UNTRUSTED', 'the certificate of etcd is not trusted; check the roots and the names']
     if (NO_CONNECTION.has(code))
       return ['ETCD_UNREACHABLE', 'etcd accepts no connection; check the endpoints, and that its members run']
+    if (code.endsWith(NO_HTTP2)) return OTHER_SERVICE
     if (NO_TLS.test(code)) return ['ETCD_UNREACHABLE', 'the other side does not speak TLS; check the endpoints of etcd']
   }
   return null
@@ -52,7 +66,10 @@ function explainConnection(error: unknown): Meaning | null {
 function explain(error: unknown): Meaning {
   const { code, rawMessage } = ConnectError.from(error)
   if (rawMessage.includes(FULL))
-    return ['ETCD_FULL', 'etcd is full, because its quota is used up; compact and defragment it, and clear its alarm']
+    return [
+      'ETCD_FULL',
+      'etcd is full; compact and defragment it, or raise --quota-backend-bytes, and then clear its alarm; with etcdStore, a removal needs room for another copy of all secrets',
+    ]
   if (rawMessage.includes(COMPACTED)) return ['ETCD_COMPACTED', 'etcd has forgotten this revision; read the newest one']
   if (rawMessage.includes(TOO_LARGE_HERE)) return ['ETCD_ANSWER_INVALID', 'answer of etcd is too large; ask for less']
   if (rawMessage.includes(NO_LEADER))
@@ -61,8 +78,7 @@ function explain(error: unknown): Meaning {
     return ['ETCD_REFUSED', "etcd has denied the permission; check the user and role of the client's certificate"]
   const ofConnection = explainConnection(error)
   if (ofConnection !== null) return ofConnection
-  if (code === Code.Unimplemented)
-    return ['ETCD_UNREACHABLE', "another service has answered; check that the endpoints have etcd's port for clients"]
+  if (code === Code.Unimplemented) return OTHER_SERVICE
   // A proxy may lose the alert with which etcd refuses a certificate.
   if (CLOSED.test(rawMessage))
     return [
@@ -77,11 +93,17 @@ function explain(error: unknown): Meaning {
   return ['ETCD_REFUSED', 'etcd refused the request; look into its log']
 }
 
+function withoutSystemCaAdvice(error: unknown): unknown {
+  const { rawMessage } = ConnectError.from(error)
+  if (!SYSTEM_CA_ADVICE.test(rawMessage)) return error
+  return Object.assign(new Error(rawMessage.replace(SYSTEM_CA_ADVICE, '')), { code: causeCodes(error).at(-1) })
+}
+
 /** What a failed call means. Nothing of the server's text goes into the message: it may name keys. */
 export function statusError(error: unknown): EtcdLogError {
   if (error instanceof EtcdLogError) return error
   const [code, message] = explain(error)
-  return new EtcdLogError(code, message, { cause: error })
+  return new EtcdLogError(code, message, { cause: withoutSystemCaAdvice(error) })
 }
 
 /** Whether this result of {@link statusError} comes from a member that has no leader. */

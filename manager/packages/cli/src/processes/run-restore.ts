@@ -1,5 +1,5 @@
 import { ClusterError, printAndFlush, toTerminalSafeJson } from '@leastwise/contract'
-import { etcdLog } from '@leastwise/manager'
+import { connectOrThrowUsageError, etcdLog } from '@leastwise/manager'
 import { parseDigest, type Restored, restoreManager } from '@leastwise/manager/restore'
 import { describeUsageProblem, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readEtcdFlags } from '../flags/etcd-flags.ts'
@@ -65,7 +65,7 @@ export async function runRestore(given: ParsedArguments): Promise<number> {
     directory: data,
     unlockKey,
     ...(digest === undefined ? {} : { digest }),
-    ...(etcd === null ? {} : { log: etcdLog(etcd) }),
+    ...(etcd === null ? {} : { log: connectOrThrowUsageError(() => etcdLog(etcd)) }),
   })
   const next = `\n${formatRestoredManagerHint(data)}\n${formatLostChanges(restored)}`
   await printAndFlush(
