@@ -26,7 +26,7 @@ export interface EtcdClientOptions {
     /** The client's certificate, followed by its intermediate certificates. */
     readonly certificateChain: string
     readonly privateKey: string
-    /** The name that the members' certificates must have. It is no IP address. The default is the host of each address. */
+    /** The name that the members' certificates must have. The default is the host of each address. */
     readonly serverName?: string
   }
   /** The time limit of one call to one member. The default is 2 seconds. */
