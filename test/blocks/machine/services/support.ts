@@ -50,7 +50,7 @@ export async function joinNode(replica: Replica, zone: string | null = 'pay', ho
 }
 export type Node = Awaited<ReturnType<typeof joinNode>>
 
-export async function openWorker(replica: Replica, zone?: string | null, home?: Home) {
+export async function openWorker(replica: Replica, zone?: string | null, home?: Home, tmpfs?: string) {
   const identity = await joinNode(replica, zone, home)
   const tasks = new Map<string, StartingTask>()
   const errors: unknown[] = []
@@ -59,7 +59,8 @@ export async function openWorker(replica: Replica, zone?: string | null, home?: 
     tasks.set(task.taskId, task)
     return await once(task.signal, 'abort')
   }
-  const stopped = receiveSecrets({ identity, run, signal: stop.signal, onError: (error) => void errors.push(error) })
+  const onError = (error: unknown): void => void errors.push(error)
+  const stopped = receiveSecrets({ identity, run, signal: stop.signal, onError, ...(tmpfs !== undefined && { tmpfs }) })
   onTestFinished(async () => {
     stop.abort()
     await stopped

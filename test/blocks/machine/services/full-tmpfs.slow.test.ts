@@ -1,0 +1,67 @@
+// An eviction reaches a service although the tmpfs is full, or else the service refuses each peer.
+import { chmodSync, cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { describe, expect, it } from 'vitest'
+import { rewriteFile } from '../../../../packages/secrets/src/node/tmpfs/rewrite-file.ts'
+import { requires } from '../../../support/probes.ts'
+import { mountSmallDisk } from '../../../support/small-disk.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { until } from '../../../support/until.ts'
+import { call, filesOf, openReplica, openStream, openWorker, serveAs, serviceOf } from './support.ts'
+
+const BILLING = { service: 'billing' }
+
+describe('a service on a full tmpfs', requires('tmpfs'), () => {
+  it("gets an eviction, also in a program's own copy", requires('mount', 'namespaces'), async () => {
+    const disk = mountSmallDisk()
+    chmodSync(disk.path, 0o755)
+    const replica = await openReplica()
+    const [honest, stolen] = [await openWorker(replica, 'pay', undefined, disk.path), await openWorker(replica)]
+    const task = await honest.start('billing')
+    const billing = await serviceOf(task)
+    const url = await serveAs(billing)
+    const script = 'read -r _; base64 -w0 "$LEASTWISE_SECRETS_DIR/service-evictions"'
+    const { child } = await task.start('sh', ['-c', script], { stdio: ['pipe', 'pipe', 'ignore'] })
+    const copy = { ...filesOf(await stolen.start('web')), servername: 'billing' }
+    const isCut = await openStream(url, copy)
+
+    disk.fill()
+    await replica.ca.evict(stolen.nodeId)
+    await until('the cut of the stream', isCut)
+    expect(await call(url, copy)).toMatch(/^failed /)
+    expect(await call(url, billing.clientOptions(BILLING))).toContain('"billing"')
+    const evictions = readFileSync(join(task.directory, 'service-evictions'), 'base64')
+    child.stdin!.end('\n')
+    expect(await text(child.stdout!)).toBe(evictions)
+  })
+
+  it.each([
+    ['missing', (path: string) => rmSync(path)],
+    ['cut short', (path: string) => writeFileSync(path, readFileSync(path).subarray(0, -1))],
+  ])('refuses and cuts each peer while its evictions are %s', async (_state, damage) => {
+    const task = await (await openWorker(await openReplica())).start('billing')
+    const directory = tempDir()
+    for (const name of ['service.pem', 'service-ca.pem', 'service-evictions'])
+      writeFileSync(join(directory, name), readFileSync(join(task.directory, name)))
+    const [service, peer] = [await serviceOf({ directory }), await serviceOf(task)]
+    const [url, peerUrl] = [await serveAs(service), await serveAs(peer)]
+    const isCut = await openStream(url, peer.clientOptions(BILLING))
+
+    damage(join(directory, 'service-evictions'))
+    await until('the cut of the stream', isCut)
+    expect(await call(url, peer.clientOptions(BILLING))).toMatch(/^failed /)
+    expect(await call(peerUrl, service.clientOptions(BILLING))).toBe('failed NODE_HAS_NO_SERVICE')
+    cpSync(join(task.directory, 'service-evictions'), join(directory, 'service-evictions'))
+    await until('an answer', async () => (await call(url, peer.clientOptions(BILLING))).includes('"billing"'))
+  })
+
+  it('is not written through a link that its task has made', async () => {
+    const [directory, other] = [tempDir(), tempDir()]
+    writeFileSync(join(other, 'file'), 'untouched')
+    symlinkSync(other, join(directory, '..1'))
+    symlinkSync('..1', join(directory, '..data'))
+    await expect(rewriteFile(join(directory, '..data'), 'file', Buffer.from('new'))).rejects.toThrowCode('ENOTDIR')
+    expect(readFileSync(join(other, 'file'), 'utf8')).toBe('untouched')
+  })
+})
