@@ -205,8 +205,13 @@ export async function sendMessage(
   const { status, text, endsConnection } = response
   if (endsConnection) options.onLastResponse?.()
   if (status === 200) return text
-  if (status >= 500 || status === 429) throw unreachable(`${origin} has answered with the status ${status}; check it`)
   const code = parseMessage(text)?.['code']
+  if (route === 'service' && code === 'AUTHORITY_UNFIT')
+    throw new IdentityError(
+      code,
+      `${origin} cannot sign for a service, because an external CA has the key of its root; give openCa that key`,
+    )
+  if (status >= 500 || status === 429) throw unreachable(`${origin} has answered with the status ${status}; check it`)
   if (route === 'trust' || !isRefusalCode(code)) throw wrongServer(origin, route)
   throw refusalOf(url, code)
 }

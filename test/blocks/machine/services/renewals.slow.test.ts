@@ -48,7 +48,8 @@ describe('the services of a worker', requires('tmpfs'), () => {
 })
 
 describe('a CA whose key has moved to an external CA', requires('tmpfs'), () => {
-  it('can still rotate its root, and then has services again', async () => {
+  /** Returns a replica without the key, and the service root that the CA has stored before the move. */
+  async function moveKey() {
     const [storage, key] = [newStorage(), createNodeKey()]
     const root = await selfSignedRoot(key, systemPorts)
     const formerBundle = await closedAtEnd(await openCa({ ...storage, key, root: root.pem })).serviceBundle()
@@ -59,7 +60,20 @@ describe('a CA whose key has moved to an external CA', requires('tmpfs'), () => 
     const crossSign = async (next: Certificate) => await crossSignRoot({ ...terms, root: next, now: Date.now() })
     const external = wrong({ ...localAuthority(authority, { random, digest, verifier }), crossSign })
     const replica = await openReplica(storage, { external, root: root.pem })
+    return { replica, formerBundle }
+  }
 
+  it("names that cause to the worker's onError", async () => {
+    const { replica } = await moveKey()
+    const { nodeId, errors } = await openWorker(replica)
+    await replica.secrets.grant({ taskId: 'web', nodeId, files: {}, service: 'web' })
+    await until('the report', () => errors.length > 0)
+    expect(errors[0]).toMatchObject({ code: 'AUTHORITY_UNFIT' })
+    expect(String(errors[0])).toContain('an external CA has the key')
+  })
+
+  it('can still rotate its root, and then has services again', async () => {
+    const { replica, formerBundle } = await moveKey()
     await replica.ca.rotateRoot({ key: createNodeKey() })
     await until('the end of the rotation', () => replica.ca.nextRoot === null)
     const task = await (await openWorker(replica)).start('web')
