@@ -5,7 +5,16 @@ import { type Rule, textRule } from '@leastwise/base'
 import { namesRoleOrNode } from '@leastwise/identity/issuing/issue-host.ts'
 import { isServiceName } from '@leastwise/secrets/catalogue/reach.ts'
 
-export const SERVICE_NAME: Rule = /* @__PURE__ */ textRule(
-  'a name such as billing-v2, with 1 to 40 characters of a-z, 0-9 and hyphen and a letter first, which is no role and no node id',
-  (name) => isServiceName(name) && !namesRoleOrNode(name),
-)
+/** The type of the option. {@link checkServiceName} then says what is wrong with a name. */
+export const SERVICE_NAME: Rule = /* @__PURE__ */ textRule('a name such as billing-v2', (name) => name !== '')
+
+export function checkServiceName(call: string, name: string): void {
+  if (!isServiceName(name))
+    throw new TypeError(
+      `${call}: service must have 1 to 40 characters of a-z, 0-9 and hyphen, begin with a letter, and not end with a hyphen`,
+    )
+  if (namesRoleOrNode(name))
+    throw new TypeError(
+      `${call}: service must not be swarm-ca, swarm-manager, swarm-node, swarm-worker, or 25 letters and digits like a node id; those names are reserved`,
+    )
+}

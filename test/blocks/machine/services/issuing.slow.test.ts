@@ -16,6 +16,9 @@ describe('secrets.grant with a service', () => {
     const names = ['swarm-manager', 'swarm-worker', 'swarm-ca', 'swarm-node', 'a'.repeat(25), 'a'.repeat(41)]
     for (const service of [...names, 'api.internal', 'Web', 'web,OU=x', 'web\n', '', undefined])
       await expect(replica.secrets.grant({ ...task, service: wrong(service) })).rejects.toThrow(TypeError)
+    for (const service of ['Billing', 'my_api', 'api-'])
+      await expect(replica.secrets.grant({ ...task, service })).rejects.toThrow(/and not end with a hyphen$/)
+    await expect(replica.secrets.grant({ ...task, service: 'swarm-ca' })).rejects.toThrow(/swarm-ca, .* are reserved$/)
     for (const serviceLifetimeMs of [9999, 86_400_001, 10_000.5, '60000', undefined])
       await expect(replica.secrets.grant(wrong({ ...task, service: 'web', serviceLifetimeMs }))).rejects.toThrow(
         TypeError,

@@ -67,6 +67,8 @@ describe('openService', requires('tmpfs'), () => {
       expect(() => service.dispatcher(undici, wrong(wanted))).toThrow(TypeError)
       expect(() => service.peerOf({}, wrong(wanted))).toThrow(/^service\.peerOf(?!: give a request)/)
     }
+    expect(() => service.clientOptions({ service: 'swarm-manager' })).toThrow(/are reserved$/)
+    expect(() => service.peerOf({}, { service: 'Web' })).toThrow(/begin with a letter/)
     for (const argument of [BILLING, {}, undefined])
       expect(() => void Reflect.apply(service.serverOptions, service, [argument])).toThrow(TypeError)
 
