@@ -98,7 +98,10 @@ decision(
   {
     bad: { hide: ['/srv/worker-data'] },
     good: { hide: ['/srv/other'] },
-    run: (request) => !planIsolation(asUser, { ...task, ...request }).args.join(' ').includes('/srv/worker-data'),
+    run: (request) =>
+      !planIsolation(asUser, { ...task, ...request })
+        .args.join(' ')
+        .includes('/srv/worker-data'),
     accepts: { 'hide: omitted, undefined, empty': 'optional' },
   },
   POSIX,

@@ -123,7 +123,7 @@ describe('a node that trusts only managers that its operators have signed', requ
   it("a node accepts a manager's renewed certificate only if the signed policy lists the certificate's key", async () => {
     const serial = (): string | null | undefined => manager.nodes.list().find(({ id }) => id === manager.id)?.serial
     const [key, before] = [await manager.pinKey(), serial()]
-    const shorter = { certLifetimeMs: 30 * DAY_MS, recoveryGraceMs: null, taskHistory: null }
+    const shorter = { certLifetimeMs: 30 * DAY_MS }
     await callManager(place('manager'), { path: 'cluster/update', body: shorter })
     await until('the manager has renewed', () => serial() !== before)
     expect(await manager.pinKey()).toBe(key)

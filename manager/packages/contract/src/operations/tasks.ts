@@ -172,12 +172,11 @@ export interface SecretPrograms {
   readonly services: readonly string[]
 }
 
-/** Only the console calls this operation. */
 export const findSecretPrograms: ReadOperation<NoFields, SecretPrograms> = {
   path: 'task/secret-programs',
   form: 'read',
   needs: 'read',
-  method: 'createConsole',
+  method: { reason: 'only the console needs it' },
   fields: {},
 }
 
