@@ -10,7 +10,7 @@ import { clearWrapper } from '@leastwise/mtls/key-file/key-file.ts'
 import { openStreamLink, openTunnel } from '@leastwise/swarm/node/internal'
 import { createUnlockKey, openJournal, openManager, openNode, restoreManager } from 'leastwise'
 import { openAgent, openDialedAgent } from 'leastwise/agent'
-import { openCa, openIdentity } from 'leastwise/identity/node'
+import { openCa, openIdentity, openService } from 'leastwise/identity/node'
 import { openEvictionFile, openKeyFile, systemClock, systemRandom } from 'leastwise/identity/node/parts'
 import { connectManager } from 'leastwise/operator'
 import * as raftlog from 'leastwise/raftlog/node'
@@ -24,6 +24,7 @@ import { createAgeKey, createPublisher, directorySource, openPublisher, openWork
 import { Server } from 'socket.io'
 import { io } from 'socket.io-client'
 import { findKeptObjects, findLeftovers } from './leftovers.mjs'
+import { writeServiceFiles } from './service-files.mjs'
 
 const { address, url, directory: managerDirectory, token, foreignToken, trustBundle } = JSON.parse(process.argv[2])
 const [unlockKey, wrongKey] = [createUnlockKey(), createUnlockKey()]
@@ -37,6 +38,7 @@ await once(server.listen(0, '127.0.0.1'), 'listening')
 const origin = `http://127.0.0.1:${server.address().port}`
 mkdirSync('open-to-all')
 chmodSync('open-to-all', 0o777)
+await writeServiceFiles('service')
 
 const signer = await createPublisher({ directory: 'outer-trust', wrapper: clearWrapper })
 await signer.createZone({ zone: 'pay', rescue: (await createAgeKey()).recipient })
@@ -205,6 +207,12 @@ const CASES = {
     (secrets) => secrets.put('db', 'first').then(() => secrets.put('db', 'second')),
     isWrongKey,
   ),
+  openService: () =>
+    cycle(openService({ directory: 'service' }), (service) => {
+      service.serverOptions()
+      service.clientOptions({ service: 'billing' })
+    }),
+  'openService fails': () => fails(openService({ directory: 'outer-ca' }), 'NODE_HAS_NO_SERVICE'),
   openRaftStorage: () => cycle(raftlog.openRaftStorage({ directory: 'raft', unlockKey })),
   'openRaftStorage fails': () =>
     assert.rejects(raftlog.openRaftStorage({ directory: 'raft', unlockKey: wrongKey }), isWrongKey),
