@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -75,4 +76,11 @@ entry('a grant with a service, and a conditional put', async ({ secrets, togethe
 entry('a listener for the changes of a task', async ({ watch, fails }) => {
   const onChange = watch(task.onChange, 'task.onChange')
   await fails(() => onChange(token as never))
+
+  // The sweeps know a listener by the name of its option.
+  const addListener = watch((options: { readonly onChange: () => void }) => task.onChange(options.onChange), 'task')
+  const changed = Promise.withResolvers<undefined>()
+  addListener({ onChange: () => changed.resolve(undefined) })
+  await stored.put('db', randomUUID())
+  await changed.promise
 })
