@@ -45,6 +45,12 @@ it.each(['p384', 'ed25519'] as const)('a key of the type %s cannot sign request 
   expect(() => createProofSigner(identity)).toThrowCode('PROOF_MALFORMED')
 })
 
+it('a request proof is refused if its signature is cut short or has further bytes', () => {
+  const [proof, verify] = [prove(''), createProofVerifier(node.certificate)]
+  expect(verify(proof).htm).toBe('GET')
+  for (const changed of [proof.slice(0, -2), `${proof}AA`]) expect(() => verify(changed)).toThrowCode('PROOF_FORGED')
+})
+
 describe('the claims of a request proof with a valid signature', () => {
   const claims = { jti: 'a'.repeat(16), htm: 'GET', htu: 'https://app.example/', iat: 1, qsh: 'q', bsh: 'b' }
   const key = createPrivateKey({ key: Buffer.from(node.privateKey), format: 'der', type: 'pkcs8' })

@@ -37,6 +37,7 @@ function slowRoute() {
     if (!isMember) clients.keep(socket)
     const head = { socket, url, method: 'POST', headers: { 'content-length': '2' } }
     const response: ServerResponse = wrong({
+      req: head,
       once: () => undefined,
       writeHead: (status: number) => ({ end: () => statuses.push(status) }),
     })

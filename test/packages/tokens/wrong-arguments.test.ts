@@ -46,6 +46,11 @@ describe('a value of a wrong type', () => {
       () => decide({ type: 'redeem', secretHash: Buffer.from(secretHash), publicKeyHash: secretHash, nodeId: id }),
       'a hash',
     ],
+    [
+      'a buffer as the hash of a public key',
+      () => decide({ type: 'redeem', publicKeyHash: Buffer.from(secretHash), nodeId: id }),
+      'a hash',
+    ],
     ['a date as the time of a command', () => decide({ now: new Date(NOW) }), 'now'],
     ['a number as a zone', () => decide({ zone: 1 }), 'zone'],
     ['text as a duration', () => decide({ removeAfterMs: '1h' }), 'removeAfterMs'],

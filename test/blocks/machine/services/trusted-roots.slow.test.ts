@@ -12,14 +12,15 @@ import { until } from '../../../support/until.ts'
 import { closedAtEnd, wrong } from '../support.ts'
 import { grantId, joinNode, newStorage, openReplica, type Replica, requestService } from './support.ts'
 
-/** Keeps a service of this replica for a worker whose roots the test sets. */
-async function keepService(replica: Replica, roots: string) {
+/** Keeps a service of this replica for a worker whose roots the test sets. `changes` replaces fields of each answer. */
+async function keepService(replica: Replica, roots: string, changes: object = {}) {
   const node = await joinNode(replica)
   const grant = await grantId(replica, node.nodeId, 'web', { service: 'web' })
   const worker = { roots, bundles: [] as unknown[], errors: [] as unknown[] }
   const closing = new AbortController()
   onTestFinished(() => closing.abort())
-  const ask: AskService = async (_grant, csr) => wrong(await requestService(replica, node, grant, { csr }))
+  const ask: AskService = async (_grant, csr) =>
+    wrong({ ...(await requestService(replica, node, grant, { csr })), ...changes })
   const held = { clusterId: node.clusterId, view: { set: emptyEvictionSet }, follow: () => undefined }
   const parts = { ask, evictions: { held }, clock: systemClock, closed: closing.signal }
   const renewals = createServiceRenewals(wrong({ ...parts, trustBundle: () => worker.roots }))
@@ -45,6 +46,14 @@ describe('the service roots of a worker', () => {
     await until('an answer', () => worker.errors.length + worker.bundles.length > 0)
     expect(worker.bundles).toEqual([])
     expect(worker.errors[0]).toMatchObject({ code: 'ISSUED_ISSUER_UNTRUSTED' })
+  })
+
+  it('must have signed the certificate that comes with them', async () => {
+    const [replica, other] = [await openReplica(), await openReplica()]
+    const { worker } = await keepService(replica, other.ca.trustBundle, { bundle: await other.ca.serviceBundle() })
+    await until('an answer', () => worker.errors.length + worker.bundles.length > 0)
+    expect(worker.bundles).toEqual([])
+    expect(worker.errors[0]).toMatchObject({ code: 'PEER_UNTRUSTED' })
   })
 
   it.each([false, true])('get the next root only when the worker knows it, with exposed %s', async (exposed) => {
