@@ -79,6 +79,15 @@ async function checkRecovery(servers: readonly Server[], { violations, tick }: R
   }
 }
 
+/** Each server writes in turn, and all read after it. The random calls may never read at a server that lags behind. */
+async function readAfterEachWrite(servers: readonly Server[], { tick }: Run): Promise<void> {
+  const key = 'secret-last'
+  for (const { insist } of servers) {
+    await insist(key, 'put', key, `value ${tick()}`)
+    await onEach(servers, key, 'read', READER, key)
+  }
+}
+
 /** The last root is stored, the former unlock key opens nothing, and the storage has stayed bounded. */
 async function checkStorage(servers: readonly Server[], run: Run, formerKey: string | undefined): Promise<void> {
   const ask = async <Item>(name: string, ...args: unknown[]): Promise<Item[]> =>
@@ -138,6 +147,7 @@ export async function checkHistory(
   await Promise.all([inject().finally(() => (isOver = true)), ...Array.from({ length: CLIENTS }, work)])
 
   await checkRecovery(servers, run)
+  await readAfterEachWrite(servers, run)
   // All servers restart with the last key alone, and each item is read once more.
   const [formerKey] = run.keys.splice(1)
   await Promise.all(servers.map(async ({ kill }) => await kill()))

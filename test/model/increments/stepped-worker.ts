@@ -35,14 +35,15 @@ export class SteppedWorker {
   #ended: Promise<unknown> | undefined
   #response: string | null = null
 
-  async start(receive: typeof receiveSecrets): Promise<this> {
+  /** @param linkVersion - The version of the link that the release of `receive` asks of an identity. */
+  async start(receive: typeof receiveSecrets, linkVersion?: number): Promise<this> {
     const link = mockIdentityLink({
       directory: undefined,
       askSecrets: async (message) => await this.#send({ ...message }),
       countEvictedServers: () => this.evictedServers,
     })
     const identity = {
-      [IDENTITY_LINK]: link,
+      [IDENTITY_LINK]: { ...link, version: linkVersion ?? link.version },
       nodeId: NODE_ID,
       clientOptions: () => ({ agent: globalAgent }),
       updateEvictions: async () => undefined,
