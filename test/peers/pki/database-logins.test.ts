@@ -70,7 +70,7 @@ describePeer('identity.tls with pg', needs('initdb', 'pgbouncer', 'openssl'), ()
       'pg_ident.conf': `nodes ${me.nodeId} app\nnodes ${stranger.nodeId} app\n`,
     })
     const poolWith = (ssl: object) => {
-      const pool = new pg.Pool({ connectionString: url, ssl, maxUses: 1 })
+      const pool = new pg.Pool({ connectionString: url, ssl, maxUses: 1 }).on('error', () => undefined)
       onTestFinished(() => pool.end())
       return async () => (await pool.query<{ serial: string }>(query)).rows[0]?.serial
     }

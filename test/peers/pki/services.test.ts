@@ -76,7 +76,7 @@ describePeer('a service at PostgreSQL', needs('initdb', 'openssl'), () => {
       'pg_hba.conf': 'hostssl all all 127.0.0.1/32 cert\nhostnossl all all 127.0.0.1/32 trust\n',
     })
     const logIn = async (ssl: object): Promise<string | undefined> => {
-      const pool = new pg.Pool({ connectionString: url, ssl })
+      const pool = new pg.Pool({ connectionString: url, ssl }).on('error', () => undefined)
       const query = 'SELECT issuer_dn AS issuer FROM pg_stat_ssl WHERE pid = pg_backend_pid()'
       return (await pool.query<{ issuer: string }>(query).finally(() => pool.end())).rows[0]?.issuer
     }

@@ -17,7 +17,7 @@ import { startPostgres, type TestDatabase } from '../support/postgres.ts'
 const unlockKey = generateUnlockKey()
 
 async function openServer(database: TestDatabase, directory = tempDir()) {
-  const pool = new pg.Pool({ connectionString: database.url })
+  const pool = new pg.Pool({ connectionString: database.url }).on('error', () => undefined)
   const shared = { store: postgresStore(pool), unlockKey }
   const ca = await openCa(shared)
   const tokens = await openJoinTokens({ ...shared, trustBundle: ca.trustBundle })

@@ -96,6 +96,7 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
   it("passes checkStore with the host's own type parsers", async () => {
     const { url } = await postgres.createDatabase()
     const pool = new pg.Pool({ connectionString: url, types: { getTypeParser: () => String } })
+    pool.on('error', () => undefined)
     onTestFinished(async () => await pool.end())
     await expect(checkStore(postgresStore(pool))).resolves.toBeUndefined()
   })

@@ -107,7 +107,7 @@ describePeer('the example of a web application, as three replicas behind nginx o
       return replicas
     }
     const operate = async <Result>(work: (manager: Manager) => Promise<Result>): Promise<Result> => {
-      const pool = new pg.Pool({ connectionString: database.pooledUrl })
+      const pool = new pg.Pool({ connectionString: database.pooledUrl }).on('error', () => undefined)
       await using _ending = { [Symbol.asyncDispose]: async () => await pool.end() }
       await using manager = await openManager({ store: postgresStore(pool), unlockKey, url: `${ORIGIN}/leastwise` })
       return await work(manager)

@@ -64,6 +64,7 @@ describePeer('identities of agents', needs('vault', 'initdb', 'pgbouncer', 'psql
     const [shop, bank] = [await agent.identity('shop'), await agent.identity('bank')]
     const connectAs = (identity: ServiceIdentity) => {
       const pool = new pg.Pool({ connectionString: url, ssl: identity.tls({ ca, host: '127.0.0.1' }), maxUses: 1 })
+      pool.on('error', () => undefined)
       onTestFinished(() => pool.end())
       const query = 'SELECT client_serial AS serial FROM pg_stat_ssl WHERE pid = pg_backend_pid()'
       return async () => (await pool.query<{ serial: string }>(query)).rows[0]?.serial

@@ -62,7 +62,7 @@ describePeer('faults of PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     const pools: pg.Pool[] = []
     const lines: Awaited<ReturnType<typeof openLine>>[] = []
     const pooled = (connectionString: string) =>
-      Promise.resolve(pools[pools.push(new pg.Pool({ connectionString })) - 1]!)
+      Promise.resolve(pools[pools.push(new pg.Pool({ connectionString }).on('error', () => undefined)) - 1]!)
     const lined = async (url: string) => lines[lines.push(await openLine(url)) - 1]!.url
     const [locked, sleeping, silent, slow, unconfirmed] = [
       await clientOn(pooled),

@@ -8,7 +8,7 @@ import { startBetweenAllCalls } from '../../support/first-start.ts'
 describePeer('the first start of a replica on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
   it('joins the cluster that another replica founds between any two queries, with and without a migration', async () => {
     const postgres = await startPostgres()
-    const pool = new pg.Pool({ connectionString: (await postgres.createDatabase()).url })
+    const pool = new pg.Pool({ connectionString: (await postgres.createDatabase()).url }).on('error', () => undefined)
     onTestFinished(async () => {
       await pool.end()
       await postgres.close()

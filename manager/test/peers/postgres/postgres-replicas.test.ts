@@ -56,7 +56,7 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer', 'psql'), () 
 
   it('give back their leases when they close, and leave the pool of the host open', async () => {
     const { open, database } = await replicasOn(postgres)
-    const pool = new pg.Pool({ connectionString: database.url })
+    const pool = new pg.Pool({ connectionString: database.url }).on('error', () => undefined)
     onTestFinished(async () => {
       await pool.end()
     })
@@ -159,7 +159,7 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer', 'psql'), () 
 
     it('stop when they were cut off while another history grew past their own', async () => {
       const { open, database } = await replicasOn(postgres)
-      const pool = new pg.Pool({ connectionString: database.url })
+      const pool = new pg.Pool({ connectionString: database.url }).on('error', () => undefined)
       onTestFinished(async () => {
         await pool.end()
       })
