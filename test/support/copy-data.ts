@@ -1,7 +1,7 @@
 import { cpSync, lstatSync } from 'node:fs'
 import { walkLiveDirectory } from './files-below.ts'
 
-/** Copies a directory with its modes, and without sockets. Without a filter, Node 22 and 24.21 apply the umask instead. */
+/** Copies a directory with its modes, and without sockets. */
 export function copyData(from: string, to: string): void {
   walkLiveDirectory(() => cpSync(from, to, { recursive: true, filter: (path) => !lstatSync(path).isSocket() }))
 }

@@ -17,7 +17,7 @@ grpcShutdownContract('an identity', withIdentity)
 
 it('an endless gRPC stream delays tryShutdown for only five seconds', async () => {
   const [{ serve, dial }, service, done] = [await withIdentity(), serviceOf(() => 'hello'), vi.fn()]
-  // As on Node 24. On Node 20, gRPC itself waits for the stream.
+  // Stands for a shutdown of gRPC that does not wait for the stream.
   service.tryShutdown = (callback) => callback()
   await watchGrpc(dial(await addressOf(serve(service))))
   using timers = vi.spyOn(globalThis, 'setTimeout')

@@ -36,7 +36,6 @@ export const asyncContext: Sweep = async (entry, isExcepted) => {
   try {
     await currentUser.run('the opening', runEntry, entry, around, { runsAs })
   } finally {
-    // Before Node 24, each enabled storage slows all promises of the process.
     for (const storage of [currentCall, currentUser]) storage.disable()
   }
   return findings

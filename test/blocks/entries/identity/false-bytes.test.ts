@@ -14,7 +14,7 @@ const inheriting = (parent: object, shown: Uint8Array, fields: object): never =>
     Object.setPrototypeOf({ length: shown.length, ...fields }, parent) as object,
   ) as never
 
-/** On Node 20 and 22, the inherited `subarray` reads the field `buffer`. This one does the same on each version. */
+/** A false `Buffer` that shows one content, and whose `subarray` returns another. */
 const falseBuffer = (shown: Uint8Array, hidden: Uint8Array) =>
   inheriting(Buffer.alloc(0), shown, { subarray: hidden.subarray.bind(hidden) })
 
