@@ -33,7 +33,7 @@ async function outcomeOf(join: () => object): Promise<unknown> {
   }
 }
 
-it('the pure calls of the tokens admit and refuse the same machines as the block', async () => {
+it('the pure functions of the tokens admit and refuse the same machines as the block', async () => {
   const property = fc.property(TERMS, STEPS, async (terms, steps) => {
     const clock = createManualClock({ now: Date.UTC(2030, 0, 1) })
     let trustBundle = rootCertificates[0]!

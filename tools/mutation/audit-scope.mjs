@@ -1,4 +1,5 @@
-// Finds the scope of an audit: the source files whose code the blocks and the pure calls reach. docs/contributing/audit.md has its table.
+// Finds the scope of an audit: the source files whose code the blocks and the pure functions reach.
+// docs/contributing/audit.md has its table.
 //
 //   node tools/mutation/audit-scope.mjs   lists the files of each unit
 import { realpathSync } from 'node:fs'
@@ -7,7 +8,7 @@ import { rolldown } from 'rolldown'
 import { inPackages } from '../packages.mjs'
 import { sourceAt } from './pins-checks.mjs'
 
-/** The blocks and the pure calls of the five jobs, and the check of signed work, by what they are imported from. */
+/** The blocks and the pure functions of the five jobs, and the check of signed work, by what they are imported from. */
 const CALLS = {
   '@leastwise/storage/move/run-move.ts': 'runMove',
   'leastwise/identity': `selfSignedRoot, openAuthority, issueCertificate, createCsr, parseCsr, verifyCsr, renewalDelay,

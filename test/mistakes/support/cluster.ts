@@ -1,4 +1,4 @@
-// A CA and three nodes, made with the pure calls.
+// A CA and three nodes, made with the pure functions.
 import * as node from 'leastwise/identity/node/parts'
 import * as identity from 'leastwise/identity/parts'
 import { createId } from 'leastwise/tokens/parts'

@@ -1,4 +1,4 @@
-// What the entries of identity's pure calls need beside the cluster.
+// What the entries of identity's pure functions need beside the cluster.
 import { createNodeKey } from 'leastwise/identity/node/parts'
 import * as identity from 'leastwise/identity/parts'
 import { crossSignRoot } from '../../../blocks/external/src/ca/cross-sign.ts'

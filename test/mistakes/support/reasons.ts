@@ -13,7 +13,7 @@ export const REASONS = {
 /** The accepted mistakes of a decision. A key is a field with its mistakes, such as `zone: omitted, undefined`. */
 export type Accepted = Readonly<Record<string, keyof typeof REASONS>>
 
-/** An optional field of a pure call. `more` has further spellings of its absence. */
+/** An optional field of a pure function. `more` has further spellings of its absence. */
 export const optional = (field: string, ...more: readonly string[]): Accepted => ({
   [`${field}: ${['omitted', 'undefined', ...more].join(', ')}`]: 'optional',
   [`${field}: misspelt`]: 'misspelt',

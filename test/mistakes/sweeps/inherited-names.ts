@@ -1,4 +1,5 @@
-// Each text of a pure call is replaced by a name that all objects inherit. It must count like any other name of its form.
+// Each text of a pure function is replaced by a name that all objects inherit. It must count like any other name
+// of its form.
 import { errorCodeOf } from '@leastwise/base'
 import { collectWarnings } from '../../support/warnings.ts'
 import { runEntry, type Sweep } from '../support/entry.ts'

@@ -1,4 +1,5 @@
-// A server of the pure calls, which passes on the objects that Socket.IO delivers. Prints the answer to each message.
+// A server of the pure functions, which passes on the objects that Socket.IO delivers.
+// Prints the answer to each message.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import {

@@ -1,5 +1,5 @@
 // A valid certificate only proves that a peer is some node of the cluster. These limits also require a role, a zone or
-// one node. The pure calls and the blocks enforce them with this one check.
+// one node. The pure functions and the blocks enforce them with this one check.
 
 import { limit, type Rules, readField } from '@leastwise/base'
 import type { Role } from '../certificate/node-identity.ts'

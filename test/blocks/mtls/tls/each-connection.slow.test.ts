@@ -53,7 +53,7 @@ function refuseServer(): never {
   throw new Error('this client wants another server')
 }
 
-/** A client of the pure calls, and a manager. Both clients get the same agent of Node, as a whole process does. */
+/** A client of the pure functions, and a manager. Both clients get the same agent of Node, as a whole process does. */
 const pure = (create: (identity: TlsIdentity, trust: ManagerTrust, sharedAgent: Agent) => Client) => async () => {
   const cluster = await testCluster()
   const [manager, worker] = [await cluster.issue({ role: 'manager' }), identityOf(await cluster.issue())]

@@ -4,7 +4,7 @@ import { parseClusterId, selfSignedRoot, verifyPeer } from 'leastwise/identity'
 import { planDelivery } from 'leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 
-describe('a pure call from JavaScript', () => {
+describe('a pure function from JavaScript', () => {
   it('names parseCertificate if it gets a root in PEM', async () => {
     const ports = { now: Date.now(), random: systemRandom, digest: systemDigest, verifier: systemVerifier }
     const [signer, clusterId] = [createNodeKey(), parseClusterId('vfgkpn7tce3c9wfgy2q6c6l99')]
