@@ -56,6 +56,13 @@ export interface JournalSnapshots {
   readonly snapshotOf: (history: StateHistory) => Uint8Array
 }
 
+interface LockResult {
+  /** The result of `fold` for the snapshot that `lock` has written. */
+  readonly flaw: string | null
+  /** Whether the journal had the second key of a pair until then. That happens only in a store. */
+  readonly hadOtherKey: boolean
+}
+
 /** Keeps the history of a journal, in a directory or a store. */
 export interface JournalStorage {
   /** Whether the opening has changed the unlock key. */
@@ -66,8 +73,7 @@ export interface JournalStorage {
   readonly commit: (plan: (history: StateHistory) => readonly AppStateRecord[]) => Promise<unknown>
   /** Resolves when `state` has all events that any process had stored before the call. */
   readonly sync: () => Promise<void>
-  /** Resolves with the result of `fold` for the snapshot that it has written. */
-  readonly lock: (unlockKey: string) => Promise<string | null>
+  readonly lock: (unlockKey: string) => Promise<LockResult>
   readonly unlock: () => Promise<void>
   readonly close: () => Promise<void>
 }

@@ -69,6 +69,8 @@ export interface BlockState<State, Event> {
   readonly rewrite: (decide: Decide<State, Event>) => Promise<unknown>
   /** Writes the whole state with a new key, which `wrapper` encrypts. It is only for `block.methods`. */
   readonly rewrap: (wrapper: KeyWrapper) => Promise<void>
+  /** Only in a store. Whether the state had another unlock key than `block.wrapper()` at the last read. */
+  readonly hasOtherKey?: () => boolean
   /** Calls `listener` after each change of the state, and after each failed read. */
   readonly listen: (listener: () => void) => Disposable
   /** Returns the last time at which the state was known to be current. It is infinite while the store works. */

@@ -72,6 +72,26 @@ describe('journal.lock', () => {
     await newer.sync()
     expect(newer.state).toBe(12)
   })
+
+  it.each([
+    ['before its opening', true],
+    ['after its opening', false],
+  ])('warns, and does not throw, if it takes the store from the key that a pair has set %s', async (_, isLate) => {
+    const warnings = collectWarnings('STATE_NOT_KEPT')
+    const [options, next] = [{ ...COUNTER, store: memoryStore() }, generateUnlockKey()]
+    const changeKey = async (): Promise<void> =>
+      await (await openJournal({ ...options, unlockKey: [next, unlockKey] })).close()
+    await using writer = await openJournal({ ...options, unlockKey })
+    await writer.append(1)
+    if (isLate) await changeKey()
+    await using journal = await openJournal({ ...options, version: 2, migrate: Number, unlockKey: [unlockKey, next] })
+    if (!isLate) await changeKey()
+
+    await journal.lock({ unlockKey })
+    expect(warnings()).toEqual([expect.stringContaining('has its new unlock key')])
+    await expect(openJournal({ ...options, unlockKey: next })).rejects.toThrowCode('KEYS_WRONG')
+    await expect(journal.lock({ unlockKey })).rejects.toThrowCode('STATE_NOT_KEPT')
+  })
 })
 
 describe.each([
