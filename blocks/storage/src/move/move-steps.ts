@@ -95,10 +95,10 @@ async function checkArrival(move: Move, hasEnded: boolean): Promise<void> {
 }
 
 async function fillTarget(move: Move): Promise<void> {
-  const events = await eventsOf(move.source)
+  const content = await move.source.read()
   // That read also shows if another call has let the source open again.
   const { step, id } = nextStep(move)
-  if (step === 'fill') await move.target.fill(events, id)
+  if (step === 'fill') await move.target.fill(content, id)
 }
 
 /** `targetIsLost` may have reopened the source during the move. It may even have moved again, under another id. */
@@ -178,12 +178,12 @@ export async function reopenAll(moves: readonly Move[]): Promise<void> {
   for (const { source } of moves) if (source.status().kind === 'live') await source.fence?.()
   for (const { name, source } of moves.toReversed()) {
     // The read comes first, because it also updates the status.
-    let events = await eventsOf(source)
+    let content = await source.read()
     if (source.status().kind !== 'moved') continue
     // A delayed write of the marker can take the snapshot's index. The source then stays retired, and is filled again.
     while (source.status().kind === 'moved') {
-      await source.fill(events, randomUUID())
-      if (source.status().kind === 'moved') events = await eventsOf(source)
+      await source.fill(content, randomUUID())
+      if (source.status().kind === 'moved') content = await source.read()
     }
     emitWarning(`"${name}" opens again; delete the target of its move, and repeat any changes that were made there`, {
       code: 'LEASTWISE_MOVE_UNDONE',

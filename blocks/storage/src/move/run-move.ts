@@ -15,7 +15,7 @@ import { openBlock } from '../block/open-block.ts'
 import { type MoveErrorClass, moveError, withSideName } from './move-errors.ts'
 import { type MovableBlock, type MoveBlocksOptions, readMoveOptions } from './move-options.ts'
 import { type Move, moveAll, reopenAll } from './move-steps.ts'
-import type { Side } from './side.ts'
+import type { Content, Side } from './side.ts'
 import { sideInDirectory } from './side-in-directory.ts'
 import { sideInStore } from './side-in-store.ts'
 
@@ -98,7 +98,7 @@ async function withOpenSide(
       refresh: async () => await side.refresh?.().catch(fail),
       read: async () => await side.read().catch(fail),
       mark: async (marker) => await side.mark(marker).catch(fail),
-      fill: async (events, id) => await fillTarget(run, side, events, id).catch(fail),
+      fill: async (content, id) => await fillTarget(run, side, content, id).catch(fail),
       fence: async () => await side.fence?.().catch(fail),
       finish: async () => await side.finish?.().catch(fail),
     })
@@ -109,10 +109,10 @@ async function withOpenSide(
 }
 
 /** Writes the state of a block. It keeps `wasHalfway` and the target's status current, because `stageOf` needs both. */
-async function fillTarget(run: Run, target: Side, events: readonly unknown[], id: string): Promise<void> {
+async function fillTarget(run: Run, target: Side, content: Content, id: string): Promise<void> {
   run.wasHalfway = run.moves.some(isHalfway)
   try {
-    await target.fill(events, id)
+    await target.fill(content, id)
   } catch (error) {
     // The store may have written the record, and lost only its response.
     await target.refresh?.().catch(() => undefined)

@@ -46,9 +46,9 @@ export async function sideInDirectory(block: Block): Promise<Side> {
     },
     // The marker comes before the former content. A target has no content yet.
     mark: async (marker) => await write([encodeMarker(block.name, marker), bytes ?? Buffer.of()]),
-    fill: async (events) => {
+    fill: async ({ records }) => {
       const header = await createHeader(block, block.wrapper(), NEWEST_VERSIONS[block.name])
-      const { pieces } = await encodeStateFile(header, events)
+      const { pieces } = await encodeStateFile(header, records.flat())
       await write(pieces)
     },
   }

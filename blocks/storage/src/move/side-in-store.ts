@@ -10,6 +10,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { inSlices } from '@leastwise/base/node/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
 import { callStore } from '../state/call-store.ts'
+import { retiredKeyAfterMove } from '../state/key-pair.ts'
 import { encodeMarker, markerIn } from '../state/move-marker.ts'
 import { ALWAYS_IN_PARTS, inPartsOnceTooLarge } from '../state/part-format.ts'
 import { type PartedStore, storeInParts } from '../state/record-parts.ts'
@@ -83,11 +84,12 @@ export async function sideInStore(block: Block, hostStore: Store): Promise<Side>
         records.push(events)
         stateEnd = position
       })
-      return { records, id: stateEnd?.id ?? null }
+      if (stateEnd === null) return { records, id: null }
+      return { records, id: stateEnd.id, retiredKey: await retiredKeyAfterMove(block, stateEnd) }
     },
     mark,
-    fill: async (events, id) =>
-      await append(await sealSnapshot(block, { index: lastIndex(), id }, events, block.wrapper())),
+    fill: async ({ records, retiredKey }, id) =>
+      await append(await sealSnapshot(block, { index: lastIndex(), id, retiredKey }, records.flat(), block.wrapper())),
     // A retired source repeats its marker. A state gets an empty record, which is chained to the state's last record.
     // So a state gets no fence if a record has been added since the last `read`.
     fence: async () => {

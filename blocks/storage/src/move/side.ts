@@ -10,6 +10,8 @@ export interface Content {
   readonly records: readonly (readonly unknown[])[]
   /** The authenticated id of a state in a store. A file has none. */
   readonly id: string | null
+  /** The unlock key that no opening may bring back to the target. Only a store has one. See `key-pair.ts`. */
+  readonly retiredKey?: string | undefined
 }
 
 /**
@@ -28,7 +30,7 @@ export interface Side {
   /** Stores a marker. */
   readonly mark: (marker: MoveMarker) => Promise<void>
   /** Puts a state in the place of the marker, in one atomic step. */
-  readonly fill: (events: readonly unknown[], id: string) => Promise<void>
+  readonly fill: (content: Content, id: string) => Promise<void>
   /**
    * Only in a store. A write that an earlier call has sent may still arrive, and change `status`. A store accepts
    * only one record for each index. So this appends a record that changes nothing, and the late write is refused.

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { memoryStore, type Store } from 'leastwise/identity/node'
+import { moveBlocks } from 'leastwise/stores'
 import { expect, it, vi } from 'vitest'
 import { collectWarnings } from '../../../support/warnings.ts'
 import { IN_PARTS, newKey, openTable } from './support.ts'
@@ -58,6 +59,41 @@ it('warns in round 2 if round 1 has locked a state that round 2 created, and loc
   expect(await keysThatOpen(store)).toEqual([PREVIOUS])
   expect(warnings()).toEqual([expect.stringContaining('call lock')])
   await server.lock({ unlockKey: NEXT })
+  expect(await keysThatOpen(store)).toEqual([NEXT])
+})
+
+it.each([
+  ['after the change', NEXT],
+  ['in round 2', [NEXT, PREVIOUS]],
+])('a move %s keeps the replaced key out of its target, and of a source that opens again', async (_, unlockKey) => {
+  collectWarnings()
+  const [source, target] = [await storeAfterChange(), memoryStore()]
+  const move = { from: { store: source }, unlockKey, blocks: ['tokens'] } as const
+  await moveBlocks({ ...move, to: { store: target } })
+  await moveBlocks({ ...move, targetIsLost: true })
+  for (const store of [target, source]) {
+    await openTable({ store, unlockKey: [PREVIOUS, NEXT] })
+    expect(await keysThatOpen(store)).toEqual([NEXT])
+  }
+})
+
+it('a move that changes the key retires the key that it replaces', async () => {
+  collectWarnings()
+  const [source, store] = [memoryStore(), memoryStore()]
+  await openTable({ store: source, unlockKey: PREVIOUS })
+  await moveBlocks({ from: { store: source }, to: { store }, unlockKey: [NEXT, PREVIOUS], blocks: ['tokens'] })
+  await openTable({ store, unlockKey: [PREVIOUS, NEXT] })
+  expect(await keysThatOpen(store)).toEqual([NEXT])
+})
+
+it.each([
+  ['in round 1', false],
+  ['in round 2', true],
+])('a move %s with the keys of round 1 does not keep the next key out', async (_, isLate) => {
+  const [source, store] = [isLate ? await storeAfterChange() : memoryStore(), memoryStore()]
+  if (!isLate) await openTable({ store: source, unlockKey: PREVIOUS })
+  await moveBlocks({ from: { store: source }, to: { store }, unlockKey: [PREVIOUS, NEXT], blocks: ['tokens'] })
+  await openTable({ store, unlockKey: [NEXT, PREVIOUS] })
   expect(await keysThatOpen(store)).toEqual([NEXT])
 })
 
