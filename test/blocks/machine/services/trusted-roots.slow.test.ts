@@ -1,8 +1,16 @@
 // A worker takes only the service roots that belong to its own roots.
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseCertificate } from 'leastwise/identity'
-import { generateUnlockKey, openCa, systemClock } from 'leastwise/identity/node'
+import { parseCertificate, selfSignedRoot } from 'leastwise/identity'
+import {
+  createNodeKey,
+  generateUnlockKey,
+  memoryStore,
+  openCa,
+  openIdentity,
+  systemClock,
+  systemPorts,
+} from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type AskService, createServiceRenewals } from '../../../../blocks/machine/src/services/service-renewals.ts'
 import { trustedServiceRoots } from '../../../../blocks/machine/src/services/trusted-service-roots.ts'
@@ -84,6 +92,17 @@ describe('the service roots of a worker', () => {
     renewals.followList(0)
     await until('the files', () => worker.bundles.length > 0)
     expect(worker.bundles[0]).toBe(await ca.serviceBundle())
+  })
+
+  it('are found among more roots than a chain may have', async () => {
+    const replica = await openReplica()
+    const others = await Promise.all([1, 2, 3].map(async () => await selfSignedRoot(createNodeKey(), systemPorts)))
+    const trustBundle = replica.ca.trustBundle + others.map(({ pem }) => pem).join('')
+    const token = async () => (await replica.tokens.create({ role: 'worker' })).token
+    const node = closedAtEnd(await openIdentity({ store: memoryStore(), url: replica.url, token, trustBundle }))
+    const { worker } = await keepService(replica, node.trustBundle)
+    await until('an answer', () => worker.errors.length + worker.bundles.length > 0)
+    expect(worker).toMatchObject({ errors: [], bundles: [await replica.ca.serviceBundle()] })
   })
 
   it("include no foreign root, no altered one, and not the cluster's root", async () => {
