@@ -1,7 +1,9 @@
 // An eviction reaches a service although the tmpfs is full, or else the service refuses each peer.
-import { chmodSync, cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { chmodSync, cpSync, readFileSync, rmSync, symlinkSync, watch, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { rewriteFile } from '../../../../packages/secrets/src/node/tmpfs/rewrite-file.ts'
 import { requires } from '../../../support/probes.ts'
@@ -11,6 +13,13 @@ import { until } from '../../../support/until.ts'
 import { call, filesOf, openReplica, openStream, openWorker, serveAs, serviceOf } from './support.ts'
 
 const BILLING = { service: 'billing' }
+
+function copyOfFiles(task: { readonly directory: string }): string {
+  const directory = tempDir()
+  for (const name of ['service.pem', 'service-ca.pem', 'service-evictions'])
+    writeFileSync(join(directory, name), readFileSync(join(task.directory, name)))
+  return directory
+}
 
 describe('a service on a full tmpfs', requires('tmpfs'), () => {
   it("gets an eviction, also in a program's own copy", requires('mount', 'namespaces'), async () => {
@@ -41,9 +50,7 @@ describe('a service on a full tmpfs', requires('tmpfs'), () => {
     ['cut short', (path: string) => writeFileSync(path, readFileSync(path).subarray(0, -1))],
   ])('refuses and cuts each peer while its evictions are %s', async (_state, damage) => {
     const task = await (await openWorker(await openReplica())).start('billing')
-    const directory = tempDir()
-    for (const name of ['service.pem', 'service-ca.pem', 'service-evictions'])
-      writeFileSync(join(directory, name), readFileSync(join(task.directory, name)))
+    const directory = copyOfFiles(task)
     const [service, peer] = [await serviceOf({ directory }), await serviceOf(task)]
     const [url, peerUrl] = [await serveAs(service), await serveAs(peer)]
     const isCut = await openStream(url, peer.clientOptions(BILLING))
@@ -52,8 +59,26 @@ describe('a service on a full tmpfs', requires('tmpfs'), () => {
     await until('the cut of the stream', isCut)
     expect(await call(url, peer.clientOptions(BILLING))).toMatch(/^failed /)
     expect(await call(peerUrl, service.clientOptions(BILLING))).toBe('failed NODE_HAS_NO_SERVICE')
+    await expect(serviceOf({ directory })).rejects.toThrowCode('NODE_HAS_NO_SERVICE')
     cpSync(join(task.directory, 'service-evictions'), join(directory, 'service-evictions'))
     await until('an answer', async () => (await call(url, peer.clientOptions(BILLING))).includes('"billing"'))
+  })
+
+  it('cuts no peer when it reads its evictions while the worker writes them', async () => {
+    const task = await (await openWorker(await openReplica())).start('billing')
+    const directory = copyOfFiles(task)
+    const [service, peer] = [await serviceOf({ directory }), await serviceOf(task)]
+    const isCut = await openStream(await serveAs(service), peer.clientOptions(BILLING))
+
+    const path = join(directory, 'service-evictions')
+    const evictions = readFileSync(path)
+    // This watcher begins after that of the service, so the service gets each event first.
+    const watcher = watch(directory)
+    writeFileSync(path, evictions.subarray(0, -1))
+    await once(watcher, 'change').finally(() => watcher.close())
+    writeFileSync(path, evictions)
+    await sleep(1100)
+    expect(isCut()).toBe(false)
   })
 
   it('is not written through a link that its task has made', async () => {
