@@ -1,13 +1,13 @@
 // The renewals of services under a wrong clock, with a silent replica, and when the CA's key moves to an external CA.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Certificate, openAuthority, selfSignedRoot } from 'leastwise/identity'
-import { createNodeKey, memoryStore, openCa, systemClock, systemPorts } from 'leastwise/identity/node'
+import { createNodeKey, memoryStore, systemClock, systemPorts } from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
 import { localAuthority } from '../../../../blocks/external/src/ca/signing-authority.ts'
 import { requires } from '../../../support/probes.ts'
 import { until } from '../../../support/until.ts'
-import { closedAtEnd, wrong } from '../support.ts'
+import { wrong } from '../support.ts'
 import { countCertificates, filesOf, keyService, leafOf, newStorage, openReplica, openWorker } from './support.ts'
 
 const MINUTE_MS = 60_000
@@ -48,11 +48,12 @@ describe('the services of a worker', requires('tmpfs'), () => {
 })
 
 describe('a CA whose key has moved to an external CA', requires('tmpfs'), () => {
-  /** Returns a replica without the key, and the service root that the CA has stored before the move. */
+  /** Returns a replica without the key, one that still has it, and the service root from before the move. */
   async function moveKey() {
     const [storage, key] = [newStorage(), createNodeKey()]
     const root = await selfSignedRoot(key, systemPorts)
-    const formerBundle = await closedAtEnd(await openCa({ ...storage, key, root: root.pem })).serviceBundle()
+    const keyHolder = await openReplica(storage, { key, root: root.pem })
+    const formerBundle = await keyHolder.ca.serviceBundle()
 
     const { random, digest, verifier } = systemPorts
     const authority = await openAuthority({ certificate: root, signer: key }, systemPorts)
@@ -60,20 +61,28 @@ describe('a CA whose key has moved to an external CA', requires('tmpfs'), () => 
     const crossSign = async (next: Certificate) => await crossSignRoot({ ...terms, root: next, now: Date.now() })
     const external = wrong({ ...localAuthority(authority, { random, digest, verifier }), crossSign })
     const replica = await openReplica(storage, { external, root: root.pem })
-    return { replica, formerBundle }
+    return { replica, keyHolder, formerBundle }
   }
 
-  it("names that cause to the worker's onError", async () => {
+  it('refuses a grant with a service, and stores nothing', async () => {
     const { replica } = await moveKey()
+    const grant = { taskId: 'web', nodeId: replica.identity.nodeId, files: {}, service: 'web' }
+    await expect(replica.secrets.grant(grant)).rejects.toThrowCode('AUTHORITY_UNFIT')
+    expect(await replica.secrets.grants()).toEqual([])
+  })
+
+  it("names that cause to the worker's onError", async () => {
+    const { replica, keyHolder } = await moveKey()
     const { nodeId, errors } = await openWorker(replica)
-    await replica.secrets.grant({ taskId: 'web', nodeId, files: {}, service: 'web' })
+    await keyHolder.secrets.grant({ taskId: 'web', nodeId, files: {}, service: 'web' })
     await until('the report', () => errors.length > 0)
     expect(errors[0]).toMatchObject({ code: 'AUTHORITY_UNFIT' })
     expect(String(errors[0])).toContain('an external CA has the key')
   })
 
   it('can still rotate its root, and then has services again', async () => {
-    const { replica, formerBundle } = await moveKey()
+    const { replica, keyHolder, formerBundle } = await moveKey()
+    await replica.ca.evict(keyHolder.identity.nodeId)
     await replica.ca.rotateRoot({ key: createNodeKey() })
     await until('the end of the rotation', () => replica.ca.nextRoot === null)
     const task = await (await openWorker(replica)).start('web')
