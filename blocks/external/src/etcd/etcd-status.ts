@@ -6,9 +6,13 @@ const FULL = 'database space exceeded'
 const COMPACTED = 'required revision has been compacted'
 // Said by this client's own limit, which comes with the same status as a full database.
 const TOO_LARGE_HERE = 'configured readMaxBytes'
-const BUSY = 'too many requests'
 const NO_LEADER = 'etcdserver: no leader'
 const NO_USER = 'etcdserver: user name'
+/**
+ * Another member or a later try may succeed, although the status of gRPC says otherwise. The member is busy, does not
+ * vote yet, or is starting. Or somebody has changed a user or a role during the call.
+ */
+const NOT_NOW = /too many requests|rpc not supported for learner|not capable|revision of auth store is old/
 
 // OpenSSL's and Node's words for "I do not trust this certificate", mine or the other's.
 const UNTRUSTED =
@@ -85,7 +89,7 @@ function explain(error: unknown): Meaning {
       'ETCD_UNREACHABLE',
       "the connection to etcd was closed; check the client's certificate, the endpoints' ports, and etcd's log",
     ]
-  if (SILENT.has(code) || rawMessage.includes(BUSY))
+  if (SILENT.has(code) || NOT_NOW.test(rawMessage))
     return [
       'ETCD_UNREACHABLE',
       'etcd did not answer, or has no majority; check the endpoints, its members and the network',

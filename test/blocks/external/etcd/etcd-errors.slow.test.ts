@@ -57,3 +57,11 @@ it('names the quota and the room for a removal if etcd is full', () => {
   const full = statusError(new ConnectError('etcdserver: mvcc: database space exceeded', Code.ResourceExhausted))
   expect(reasonOfStoreFailure(full)).toMatch(/--quota-backend-bytes.*another copy of all secrets, ETCD_FULL/)
 })
+
+it.each([
+  ['rpc not supported for learner', Code.FailedPrecondition],
+  ['not capable', Code.FailedPrecondition],
+  ['revision of auth store is old', Code.InvalidArgument],
+])('lets the store try again at the next member after "%s"', (words, status) => {
+  expect(statusError(new ConnectError(`etcdserver: ${words}`, status)).code).toBe('ETCD_UNREACHABLE')
+})
