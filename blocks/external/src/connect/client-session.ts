@@ -3,6 +3,7 @@
 
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2'
 import { Http2SessionManager } from '@connectrpc/connect-node'
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
 import { LONGEST_TIMER_MS } from '@leastwise/base/node/clock.ts'
 import { USER_AGENT_HEADER } from '@leastwise/base/user-agent.ts'
 import { readableAfterClose } from '@leastwise/mtls/http/read-after-close.ts'
@@ -17,6 +18,8 @@ const ignoreError = (): void => undefined
 
 /** A connection without calls is closed after this time, as in Connect. */
 const DEFAULT_IDLE_MS = 15 * 60_000
+/** The time for the answer to a ping, as in Connect. */
+const DEFAULT_PING_TIMEOUT_MS = 15_000
 
 /** Closes a session that has had no stream for `ms`. Returns a function that must get each stream. */
 function closeWhenIdle(session: ClientHttp2Session, ms: number): (stream: ClientHttp2Stream) => void {
@@ -45,6 +48,7 @@ export class ClientSession extends Http2SessionManager {
   protected readonly windowBytes: number | null = null
 
   readonly #idleMs: number
+  readonly #pingTimeoutMs: number
   readonly #streamCounters = new WeakMap<object, (stream: ClientHttp2Stream) => void>()
 
   constructor(...[url, pings, options]: ConstructorParameters<typeof Http2SessionManager>) {
@@ -52,6 +56,7 @@ export class ClientSession extends Http2SessionManager {
     // connection that has ended, and so keeps the connection in memory.
     super(url, { ...pings, idleConnectionTimeoutMs: Number.POSITIVE_INFINITY }, options)
     this.#idleMs = pings?.idleConnectionTimeoutMs ?? DEFAULT_IDLE_MS
+    this.#pingTimeoutMs = pings?.pingTimeoutMs ?? DEFAULT_PING_TIMEOUT_MS
   }
 
   /** Sets up a connection, once: it gets the listener for errors, our idle timer and the receive window. */
@@ -67,6 +72,16 @@ export class ClientSession extends Http2SessionManager {
     session.once('close', () => session.emit('error', new Error('the connection has ended')))
   }
 
+  /**
+   * Ends the connection if a request waits too long for the answer to a ping. Connect cancels its own timer when the
+   * last earlier call ends. On a silent connection, each later call would then wait until TCP gives up.
+   */
+  #limitPing(): NodeJS.Timeout | undefined {
+    if (this.state() !== 'verifying') return undefined
+    const session = connectionOf(this)
+    return setTimeout(() => session?.destroy(new Error('a ping has got no answer')), this.#pingTimeoutMs).unref()
+  }
+
   override async connect(): ReturnType<Http2SessionManager['connect']> {
     const state = await super.connect()
     this.#watch(connectionOf(this))
@@ -76,7 +91,11 @@ export class ClientSession extends Http2SessionManager {
   override async request(
     ...[method, path, headers, options]: Parameters<Http2SessionManager['request']>
   ): ReturnType<Http2SessionManager['request']> {
-    const stream = await super.request(method, path, { ...USER_AGENT_HEADER, ...headers }, options)
+    const requesting = super.request(method, path, { ...USER_AGENT_HEADER, ...headers }, options)
+    const pingLimit = this.#limitPing()
+    const stream = await requesting.finally(() => clearTimeout(pingLimit))
+    // A connection has ids for 2^30 calls. After that, Node keeps it open, and fails each call.
+    if (errorCodeOf(stream.errored) === 'ERR_HTTP2_OUT_OF_STREAMS') this.abort(new Error('no stream id is left'))
     this.#watch(stream.session as ClientHttp2Session | undefined)
     // A destroyed stream has no session. `this` is never a key, so such a stream is not counted.
     this.#streamCounters.get(stream.session ?? this)?.(stream)

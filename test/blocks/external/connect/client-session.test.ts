@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createServer, type ServerHttp2Stream } from 'node:http2'
+import { type ClientHttp2Session, createServer, type ServerHttp2Stream } from 'node:http2'
 import { type AddressInfo, connect, createServer as createProxy, type Server, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ClientSession } from '@leastwise/external/connect/client-session.ts'
@@ -54,6 +54,41 @@ it('the next call replaces a connection that the peer closes during a ping', asy
   await pause(20)
   expect(await ask()).toBe(200)
   session.abort(new Error('over'))
+})
+
+it('a call replaces a silent connection, also if an earlier call gives up during the ping', async () => {
+  const server = createServer((_request, response) => void response.end())
+  const port = await portOf(server)
+  let isFirst = true
+  const proxy = createProxy((client) => {
+    if (!isFirst) client.pipe(connect(port, '127.0.0.1').on('error', () => undefined)).pipe(client)
+    isFirst = false
+  })
+  const pings = { pingIntervalMs: 5, pingTimeoutMs: 300 }
+  const session = new ClientSession(`http://127.0.0.1:${await portOf(proxy)}`, pings)
+  onTestFinished(() => session.abort(new Error('over')))
+  const earlier = await session.request('GET', '/', {}, {})
+  earlier.on('error', () => undefined)
+  await pause(20)
+  const later = session.request('GET', '/', {}, {})
+  earlier.destroy()
+  expect((await once(await later, 'response'))[0]).toMatchObject({ ':status': 200 })
+})
+
+it('a connection that has used its last stream id is replaced', async () => {
+  const server = createServer((_request, response) => void response.end())
+  const session = new ClientSession(`http://127.0.0.1:${await portOf(server)}`)
+  onTestFinished(() => session.abort(new Error('over')))
+  const ask = async (): Promise<unknown> => (await once(await session.request('GET', '/', {}, {}), 'response'))[0]
+  const first = await session.request('GET', '/', {}, {})
+  // Node has this method, but does not document it.
+  const connection = first.session as ClientHttp2Session & { setNextStreamID: (id: number) => void }
+  connection.setNextStreamID(2 ** 31 - 1)
+  await once(first, 'response')
+  await ask()
+  await expect(ask()).rejects.toThrowCode('ERR_HTTP2_OUT_OF_STREAMS')
+  await pause(20)
+  expect(await ask()).toMatchObject({ ':status': 200 })
 })
 
 it('a connection is closed when it has had no call for its idle time, and never during a call', async () => {
