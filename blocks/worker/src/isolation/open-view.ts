@@ -112,7 +112,10 @@ function hidingLine({ real, isDirectory }: Location): string {
 
 /** A temporary directory gets no mount if the machine lacks it, or if it lies below a directory that is covered. */
 function temporaryLines(covered: readonly string[], hidden: readonly Location[]): readonly string[] {
-  const directories = covered.map((path) => ({ path, ...locate(path) })).filter(({ isDirectory }) => isDirectory)
+  const directories = covered
+    .filter(existsSync)
+    .map((path) => ({ path, ...locate(path) }))
+    .filter(({ isDirectory }) => isDirectory)
   const covers = [...hidden, ...directories].map(({ real }) => real)
   return directories
     .filter(({ real }) => !isWithin(dirname(real), covers))

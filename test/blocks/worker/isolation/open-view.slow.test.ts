@@ -19,7 +19,8 @@ function runInView(prepare: string, hidden: string, task: string): string {
   symlinkSync(directory, join(top, 'link'))
   const { text, args } = openView(
     { mount: 'mount', command: 'sh', deliveryRoot, source, place: '/run/secrets', hide: [join(top, hidden)] },
-    { user: { uid: 0, gid: 0 }, home: join(deliveryRoot, 'home'), covered: [] },
+    // A machine may lack a temporary directory, as a small container lacks `/var/tmp`.
+    { user: { uid: 0, gid: 0 }, home: join(deliveryRoot, 'home'), covered: [join(top, 'absent')] },
   )
   const setUp = `mount -n -t tmpfs tmpfs /run; mount -n -t tmpfs tmpfs tasks; mkdir tasks/own tasks/other
     ${prepare}; echo 'the key' >"$1/key"; shift; exec "$@"`
