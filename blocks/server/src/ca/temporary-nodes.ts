@@ -5,7 +5,7 @@
 import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
-import type { ListWatch } from '../links/list-watch.ts'
+import type { ListWatch } from '@leastwise/storage/block/list-watch.ts'
 import type { CaState } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import { zoneOf } from './ca-nodes.ts'

@@ -2,7 +2,7 @@
 // An application's own object in place of the CA has no link, and so no memory.
 
 import { checkLinkVersion } from '@leastwise/storage/block/block-links.ts'
-import { LIST_WATCH, type ListWatch } from '../links/list-watch.ts'
+import { LIST_WATCH, type ListWatch } from '@leastwise/storage/block/list-watch.ts'
 import type { SecretsCa } from './secrets-types.ts'
 
 export interface CaMemory extends Pick<ListWatch, 'failures' | 'follow' | 'hadWorkers' | 'isExpired' | 'isFresh'> {

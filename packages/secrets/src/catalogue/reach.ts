@@ -8,6 +8,7 @@ import {
   checkNotPolluted,
   checkString,
   isBytes,
+  isZoneName,
   readField,
 } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
@@ -28,16 +29,12 @@ export interface TaskPlace {
   readonly service?: string
 }
 
-// The name of a zone or a service has the form of a DNS label.
-const NAME = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
-
-export const isServiceName = (text: string): boolean => NAME.test(text)
-
 function checkNames(names: readonly string[] | undefined): readonly string[] | undefined {
   if (names === undefined) return undefined
   checkArray('zones and services', names)
   for (const name of names) checkString('the name of a zone or service', name)
-  if (names.length < 1 || names.length > MAX_REACH || !names.every((name) => NAME.test(name)))
+  // A service has the form of a zone.
+  if (names.length < 1 || names.length > MAX_REACH || !names.every(isZoneName))
     throw new SecretsError(
       'SECRET_REACH_INVALID',
       `there must be 1 to ${MAX_REACH} zones or services, each with a name of 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the names, or leave them out`,

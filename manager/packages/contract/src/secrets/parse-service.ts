@@ -1,5 +1,4 @@
-import { checkString } from '@leastwise/base'
-import { isServiceName } from '@leastwise/secrets/catalogue/reach.ts'
+import { checkString, isZoneName } from '@leastwise/base'
 import { SecretsError } from '@leastwise/secrets/errors.ts'
 
 /**
@@ -9,7 +8,8 @@ import { SecretsError } from '@leastwise/secrets/errors.ts'
  */
 export function parseService(text: string): string {
   checkString('the name of a service', text)
-  if (isServiceName(text)) return text
+  // A service has the form of a zone.
+  if (isZoneName(text)) return text
   throw new SecretsError(
     'SECRET_REACH_INVALID',
     'the name of a service must have 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the name',

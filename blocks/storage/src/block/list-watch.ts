@@ -2,7 +2,7 @@
 //
 // "The list" is the signed list of evictions. A mark is a text that names one version of it.
 
-import type { Link } from '@leastwise/storage/block/block-links.ts'
+import type { Link } from './block-links.ts'
 
 /** The hidden member of a result of `openCa` with its {@link ListWatch}. */
 export const LIST_WATCH: unique symbol = Symbol.for('leastwise.ca.list-watch')
