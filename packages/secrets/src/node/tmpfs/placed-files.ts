@@ -1,8 +1,8 @@
 // Compares the files on the tmpfs with the expected files. A task or a system clean-up job may have changed them.
 
+import { timingSafeEqual } from 'node:crypto'
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { join } from 'node:path'
-import { equalBytes } from '@leastwise/base'
 import { inSlices } from '@leastwise/base/node/in-slices.ts'
 import type { SecretFile } from '../../ports.ts'
 import { OPEN_FOR_READING } from './anchor.ts'
@@ -28,7 +28,7 @@ export function isInPlace(directory: string, { name, value, mode }: SecretFile):
     const stats = fstatSync(descriptor)
     if (stats.size !== fileBytes.length || stats.mode !== (constants.S_IFREG | mode)) return false
     readSync(descriptor, fileBytes, 0, fileBytes.length, 0)
-    return value.expose((wantedBytes) => equalBytes(wantedBytes, fileBytes))
+    return value.expose((wantedBytes) => timingSafeEqual(wantedBytes, fileBytes))
   } finally {
     fileBytes.fill(0)
     closeSync(descriptor)
