@@ -58,8 +58,8 @@ const WRITE_RESOLVER = `[ -z "$resolver" ] || [ -e /etc/resolv.conf ] ||
  *    `mount -a` mounts them all. In a user namespace, a mount can become read-only only if it keeps its other
  *    restrictions. So the flags repeat those of systemd, which sets `nosuid`, `nodev` and often `noexec` on `/run`, and
  *    `nosuid` on each mount of a hardened unit.
- * 5. `/dev` gets its usual links. `pivot_root` enters the new root and moves the former one to `old`, where it is
- *    unmounted. A shared directory may lie at or below `/old`, so only `rmdir` may remove that directory.
+ * 5. `/dev` gets its usual links. `pivot_root` enters the new root and moves the former one onto the home, where it
+ *    is unmounted. A directory of its own would cost one more process to remove.
  * 6. The lines in `$in_proc` come last, because `umount` needs `/proc`.
  */
 const mountClosedView = (): string => `set -eu
@@ -70,7 +70,7 @@ PATH=/usr/sbin:/usr/bin:/sbin:/bin
 "$mount" -n -t tmpfs -o "$options" view ${VIEW_ROOT}
 cd ${VIEW_ROOT}
 mkdir -p -m 1777 ${TEMPORARY_DIRECTORIES.map((path) => `.${path}`).join(' ')}
-mkdir -p -m 700 old proc/nothing dev/pts .${CLOSED_HOME}
+mkdir -p -m 700 proc/nothing dev/pts .${CLOSED_HOME}
 : >${EMPTY_FILE}
 find /etc '(' -type d ! -perm -005 -o ! -type d ! -type l ! -perm -004 ')' -prune -print >proc/closed 2>proc/faults || [ $? = 1 ]
 while IFS= read -r each; do
@@ -105,9 +105,8 @@ ln -s /proc/self/fd/0 dev/stdin
 ln -s /proc/self/fd/1 dev/stdout
 ln -s /proc/self/fd/2 dev/stderr
 ${READ_RESOLVER}
-pivot_root . old
-umount -n -l /old
-rmdir /old 2>/dev/null || :
+pivot_root . .${CLOSED_HOME}
+umount -n -l ${CLOSED_HOME}
 if [ -n "$in_proc" ]; then
   printf '%s\\n' "$in_proc" >/dev/mounts
   "$mount" -n -a -T /dev/mounts

@@ -7,6 +7,9 @@
 // their input as positional arguments, or in environment variables with fixed names. User input is never part of a
 // script's text.
 
+import { spawnSync } from 'node:child_process'
+import { withoutPrototype } from '@leastwise/base'
+
 /**
  * Finds a descriptor for the script's own use. An open one is a further stream of the task, such as Node's IPC. A shell
  * can name only those below 10, so the task loses descriptor 4 if all are open.
@@ -18,6 +21,16 @@ export const FIND_SPARE = 'for spare in 9 8 7 6 5 3 4; do true 2>/dev/null <&"$s
  * `unshare` 2.36 and 2.37 leaves SIGTERM ignored. `trap` cannot undo that.
  */
 export const RESET_SIGNALS = '--default-signal=INT,QUIT,TERM'
+
+/** The exit code of `env` with that option. It is null while `env` has not run, as when no process could be started. */
+let statusOfEnv: number | null = null
+
+/** Returns the step that puts `env` with `RESET_SIGNALS` before the command, or nothing if `env` lacks that option. */
+function resetSignals(): string {
+  statusOfEnv ??= spawnSync('/usr/bin/env', [RESET_SIGNALS], { stdio: 'ignore', env: withoutPrototype({}) }).status
+  // The view may hide `env`.
+  return statusOfEnv === 0 ? `[ ! -x /usr/bin/env ] || set -- /usr/bin/env ${RESET_SIGNALS} "$@"` : ''
+}
 
 /**
  * Runs the remaining arguments: the command that drops privileges and starts the task. The shell stays as process 1,
@@ -39,7 +52,7 @@ export const RESET_SIGNALS = '--default-signal=INT,QUIT,TERM'
  *    again while the task lives.
  */
 export const runAsFirstProcess = (): string => `cd /
-! /usr/bin/env ${RESET_SIGNALS} >/dev/null 2>&1 || set -- /usr/bin/env ${RESET_SIGNALS} "$@"
+${resetSignals()}
 trap : HUP INT QUIT TERM USR1 USR2
 eval "exec $spare<&0"
 eval '"$@"' "<&$spare $spare<&- &"

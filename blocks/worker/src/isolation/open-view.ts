@@ -4,7 +4,7 @@
 // The script may run as the superuser. So it mounts nothing from `share` or `cwd`, where an earlier task may have left
 // a link that leads past a private directory.
 
-import { existsSync } from 'node:fs'
+import { constants, existsSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { FIND_SPARE, hideSideFiles, MADE, mountLine, runAsFirstProcess } from './isolation-script.ts'
 import { isOfProcess, isWithin, type Location, locate } from './paths.ts'
@@ -23,7 +23,7 @@ const IN_ACCOUNT = '/proc/self/cwd'
  *
  * - `$1`: the mount program
  * - `$2`: the task's directory
- * - `$3`: the path at which the task sees that directory
+ * - `$3`: the line of fstab(5) that mounts that directory, without its first field
  * - `$4`: the directory with the secrets of all tasks
  * - `$5`: the options of the tmpfs that covers that directory
  * - `$6`: the task's further mounts, as lines of fstab(5)
@@ -32,7 +32,7 @@ const IN_ACCOUNT = '/proc/self/cwd'
  * - `$9`: the number of hidden files, which follow it
  */
 const readArguments = (): string => `set -eu
-mount=$1 place=$3 root=$4 options=$5 own=$6 home=$7 ids=$8 hidden=$9
+mount=$1 secrets=$3 root=$4 options=$5 own=$6 home=$7 ids=$8 hidden=$9
 ${FIND_SPARE}
 eval "exec $spare<"'"$2"'
 shift 9
@@ -43,16 +43,25 @@ while [ "$hidden" -gt 0 ]; do
   hidden=$((hidden - 1))
 done`
 
+/** A private list of groups stays private. */
+function umaskOfGroupCopy(): string {
+  try {
+    return (statSync('/etc/group').mode & constants.S_IROTH) === 0 ? '077' : '022'
+  } catch {
+    return '077'
+  }
+}
+
 /**
  * Writes copies of `/etc/passwd` and `/etc/group` with entries for the task, and prints the lines of fstab(5) that mount
- * them. `cp` gives the second copy the mode of its original, so a private list of groups stays private. `grep` ends a
- * last line that has no line feed. git refuses to commit for a user without a full name.
+ * them. `grep` ends a last line that has no line feed. git refuses to commit for a user without a full name.
  */
-const PRINT_ACCOUNT_MOUNTS = `{
+const printAccountMounts = (): string => `{
       grep -a '' /etc/passwd && printf '%s\\n' "leastwise-task:x:$ids:leastwise-task:$home:/bin/sh"
     } >passwd &&
       echo '/proc/self/cwd/passwd /etc/passwd none bind'
-    cp /etc/group group && { grep -a '' /etc/group && echo "leastwise-task:x:\${ids#*:}:"; } >group &&
+    umask ${umaskOfGroupCopy()}
+    { grep -a '' /etc/group && echo "leastwise-task:x:\${ids#*:}:"; } >group &&
       echo '/proc/self/cwd/group /etc/group none bind'`
 
 /** Each process adds to the cost of a start, so one call makes all mounts that the file `mounts` lists. */
@@ -64,8 +73,8 @@ const MOUNT_LISTED = '"$mount" -n --no-canonicalize -a -T mounts'
  * 1. One tmpfs covers the secrets of all tasks, and gets the home and the temporary directories. `mount -a` skips a
  *    mount that exists already. So the name of this tmpfs must differ from that of a worker that has started this one.
  * 2. The lines in `$own` cover the hidden paths, and mount the home and the temporary directories.
- * 3. The account's files are copied only now, because their originals may be hidden.
- * 4. The secrets come last, because their path may lie below a temporary directory.
+ * 3. The line of the secrets follows those, because their path may lie below a temporary directory.
+ * 4. The account's files are copied only now, because their originals may be hidden.
  */
 const mountOpenView = (): string => `(
   umask 022
@@ -73,13 +82,12 @@ const mountOpenView = (): string => `(
   install -d -m 700 -o "\${ids%:*}" -g "\${ids#*:}" "$root/${ACCOUNT}/home"
   cd "$root/${ACCOUNT}"
   mkdir -p -m 1777 ${TEMPORARY_DIRECTORIES.map((path) => `.${path}`).join(' ')}
-  printf '%s\\n' "$own" >mounts
+  printf '%s\\n' "$own" "/proc/self/fd/$spare$secrets" >mounts
   ${MOUNT_LISTED}
   {
-    ${PRINT_ACCOUNT_MOUNTS}
+    ${printAccountMounts()}
   } >mounts 2>/dev/null || :
   ${MOUNT_LISTED} 2>/dev/null || :
-  "$mount" -n --no-canonicalize --bind -o ro,nosuid,nodev,noexec,${MADE} "/proc/self/fd/$spare" "$place"
 )`
 
 /**
@@ -128,12 +136,13 @@ export function openView(request: ViewRequest, { user, home, covered }: Account)
   // The home is mounted last, because its path lies below a temporary directory.
   const homeLine = mountLine(`${IN_ACCOUNT}/home`, neverSkipped(home), 'none', `bind,${MADE}`)
   const own = [...hidden.map(hidingLine), ...temporaryLines(covered, hidden), homeLine].join('\n')
+  const secretsLine = mountLine('', neverSkipped(place), 'none', `bind,ro,nosuid,nodev,noexec,${MADE}`)
   const options = `mode=0755,nosuid,nodev,${tmpfsLimits()}`
   const files = hidden.flatMap(({ real, isDirectory }) => (isDirectory ? [] : [real]))
   const ids = `${user.uid}:${user.gid}`
   return {
     text: [readArguments(), mountOpenView(), runAsFirstProcess()].join('\n'),
-    args: [mount, source, place, deliveryRoot, options, own, home, ids, String(files.length), ...files],
+    args: [mount, source, secretsLine, deliveryRoot, options, own, home, ids, String(files.length), ...files],
     mountsProc: false,
   }
 }

@@ -49,4 +49,14 @@ describe('the open view', requires('mount'), () => {
     const output = runInView(':', DIRECTORY, 'ls "$1/../tasks"; touch /run/secrets/new 2>&1 || :')
     expect(output).toMatch(/^home\n.*Read-only file system\n$/)
   })
+
+  it('mounts the secrets with its own flags, although the machine has mounted them at the same path', () => {
+    const prepare = 'mkdir /run/secrets; mount -n --bind tasks/own /run/secrets'
+    const output = runInView(prepare, DIRECTORY, "grep ' /run/secrets ' /proc/self/mountinfo | tail -n 1")
+    expect(output).toContain(' /own /run/secrets ro,nosuid,nodev,noexec,')
+  })
+
+  it('starts no task whose secrets it cannot mount', () => {
+    expect(() => runInView(': >/run/secrets', DIRECTORY, ':')).toThrow(/mount: \S*\/run\/secrets/)
+  })
 })
