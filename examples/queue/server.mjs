@@ -36,7 +36,7 @@ const server = me.serveHttps({ tokens }, async (request, response) => {
   }
 })
 
-// The proxy ends TLS, so mTLS runs inside WebSockets. Anybody can open one, so the size of a message is limited.
+// The proxy terminates TLS, so mTLS runs inside WebSockets. Anybody can open one, so the size of a message is limited.
 const tunnels = new WebSocketServer({ host: '127.0.0.1', port: Number(PORT), maxPayload: 1 << 20 })
 tunnels.on('connection', (socket) => server.accept(createWebSocketStream(socket)))
 await once(tunnels, 'listening')

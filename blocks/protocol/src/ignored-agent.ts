@@ -36,7 +36,7 @@ export async function warnOfIgnoredAgent<Result>(
     const result = await inJoin.run(true, join)
     if (seen.hasRequest && !seen.hasSigning && !hasVerified())
       process.emitWarning(
-        'join has sent its request without options.agent, so the manager was not verified, and such a renewal presents no client certificate; give axios the agent as httpsAgent, give fetch options.dispatcher(undici), or use the option url, with connect if a proxy ends TLS',
+        'join has sent its request without options.agent, so the manager was not verified, and such a renewal presents no client certificate; give axios the agent as httpsAgent, give fetch options.dispatcher(undici), or use the option url, with connect if a proxy terminates TLS',
         { code: 'LEASTWISE_AGENT_IGNORED' },
       )
     return result

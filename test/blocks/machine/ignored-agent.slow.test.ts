@@ -8,7 +8,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { watchWarnings } from '../protocol/support.ts'
 import { ask, closedAtEnd, machineOptions, memoryCa, newGrant, serve, testMachine } from './support.ts'
 
-/** A route for joins behind a platform that ends TLS. */
+/** A route for joins behind a platform that terminates TLS. */
 async function servePlain(ca: Ca): Promise<string> {
   const server = createServer((incoming, response) => {
     void text(incoming).then(async (csr) => response.end(csr && (await ca.sign(csr, newGrant()))))

@@ -53,7 +53,7 @@ function start(cwd: string, args: readonly string[], env: NodeJS.ProcessEnv) {
 
 const PEERS = needs('nginx', 'redis-server', 'tinyproxy', 'openssl', 'setpriv')
 
-describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEERS, () => {
+describePeer('the example of a BullMQ queue, behind an nginx that terminates TLS', PEERS, () => {
   it('retries a job, refuses an evicted worker, and shows no secret', { timeout: 2 * BUILD_LIMIT_MS }, async () => {
     const project = tempDir()
     await installPackages(project, ['bullmq@6.9.14', 'ioredis@6.2.0', 'ws@8.23.4'])

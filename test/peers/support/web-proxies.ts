@@ -21,7 +21,7 @@ export async function createNginxCertificate(directory: string): Promise<string>
   return certificate
 }
 
-/** Starts nginx as one process that ends TLS with the files of {@link createNginxCertificate}. */
+/** Starts nginx as one process that terminates TLS with the files of {@link createNginxCertificate}. */
 export async function startNginx(directory: string, port: number, locations: string): Promise<LoopbackServer> {
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`)
   writeFileSync(

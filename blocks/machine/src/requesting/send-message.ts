@@ -23,7 +23,7 @@ const MAX_PEM_RESPONSE_BYTES = 2 * MAX_TRUST_BUNDLE_BYTES
 /** A response with evictions or secrets must fit into one string. */
 const MAX_LIST_RESPONSE_BYTES = 256 * 1024 * 1024
 
-const BEHIND_PROXY = 'check the url, and give the option connect if a proxy ends TLS'
+const BEHIND_PROXY = 'check the url, and give the option connect if a proxy terminates TLS'
 const BY_SNI = 'a proxy that routes by SNI must route both the host of the url and the name swarm-manager'
 /** How a proxy ends a handshake with a server name that it does not know. */
 const ENDED_HANDSHAKE = /before secure TLS connection|unrecognized.name|alert.handshake.failure|ECONNRESET/i

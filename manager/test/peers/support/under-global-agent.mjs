@@ -40,7 +40,7 @@ const tokens = await openJoinTokens({ store, trustBundle: () => trustBundle })
 const me = await openIdentity({ store, ca })
 const { token } = await tokens.create({ role: 'worker' })
 
-// This server is no member. It answers as a balancer that ends TLS, and as Vault.
+// This server is no member. It answers as a balancer that terminates TLS, and as Vault.
 const [key, cert, paths] = [readFileSync('key.pem'), readFileSync('cert.pem', 'utf8'), []]
 function answer(request, response) {
   paths.push(request.url)

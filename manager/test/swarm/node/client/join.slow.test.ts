@@ -23,7 +23,7 @@ const hasty: Clock = {
 }
 const world = { clock: hasty, random: systemRandom, signal: new AbortController().signal }
 
-/** A relay that ends TLS with a certificate of its own cluster and keeps every byte that a caller sends. */
+/** A relay that terminates TLS with a certificate of its own cluster and keeps every byte that a caller sends. */
 async function startRelay(
   own: TestCluster,
   target: number,
