@@ -72,6 +72,7 @@ const MOUNT_LISTED = '"$mount" -n --no-canonicalize -a -T mounts'
  *
  * 1. One tmpfs covers the secrets of all tasks, and gets the home and the temporary directories. `mount -a` skips a
  *    mount that exists already. So the name of this tmpfs must differ from that of a worker that has started this one.
+ *    `install` cannot replace `mkdir` and `chown`, because that of Ubuntu 26.04 refuses an owner without an account.
  * 2. The lines in `$own` cover the hidden paths, and mount the home and the temporary directories.
  * 3. The line of the secrets follows those, because their path may lie below a temporary directory.
  * 4. The account's files are copied only now, because their originals may be hidden.
@@ -79,8 +80,9 @@ const MOUNT_LISTED = '"$mount" -n --no-canonicalize -a -T mounts'
 const mountOpenView = (): string => `(
   umask 022
   "$mount" -n -t tmpfs -o "$options" "task:$root" "$root"
-  install -d -m 700 -o "\${ids%:*}" -g "\${ids#*:}" "$root/${ACCOUNT}/home"
+  mkdir -p -m 700 "$root/${ACCOUNT}/home"
   cd "$root/${ACCOUNT}"
+  chown "$ids" home
   mkdir -p -m 1777 ${TEMPORARY_DIRECTORIES.map((path) => `.${path}`).join(' ')}
   printf '%s\\n' "$own" "/proc/self/fd/$spare$secrets" >mounts
   ${MOUNT_LISTED}
@@ -108,7 +110,8 @@ interface Account {
 
 /**
  * `mount -a` skips a line without a word if the machine lists a mount with the same source and path, even a covered one.
- * It compares the paths as text, and no listed path begins with `/./`.
+ * With `--no-canonicalize`, it compares the paths as text, and no listed path begins with `/./`. So this depends on that
+ * option in `MOUNT_LISTED`.
  */
 const neverSkipped = (path: string): string => `/.${path}`
 

@@ -20,7 +20,7 @@ function runInView(prepare: string, hidden: string, task: string): string {
   const { text, args } = openView(
     { mount: 'mount', command: 'sh', deliveryRoot, source, place: '/run/secrets', hide: [join(top, hidden)] },
     // A machine may lack a temporary directory, as a small container lacks `/var/tmp`.
-    { user: { uid: 0, gid: 0 }, home: join(deliveryRoot, 'home'), covered: [join(top, 'absent')] },
+    { user: { uid: 54_321, gid: 54_322 }, home: join(deliveryRoot, 'home'), covered: [join(top, 'absent')] },
   )
   const setUp = `mount -n -t tmpfs tmpfs /run; mount -n -t tmpfs tmpfs tasks; mkdir tasks/own tasks/other
     ${prepare}; echo 'the key' >"$1/key"; shift; exec "$@"`
@@ -54,6 +54,12 @@ describe('the open view', requires('mount'), () => {
     const prepare = 'mkdir /run/secrets; mount -n --bind tasks/own /run/secrets'
     const output = runInView(prepare, DIRECTORY, "grep ' /run/secrets ' /proc/self/mountinfo | tail -n 1")
     expect(output).toContain(' /own /run/secrets ro,nosuid,nodev,noexec,')
+  })
+
+  // The `install` of Ubuntu 26.04 refuses an owner without an account.
+  it('gives the home to a user without an account, and does not need install', () => {
+    const prepare = 'mount -n --bind /bin/false "$(command -v install)"'
+    expect(runInView(prepare, DIRECTORY, 'stat -c %u:%g:%a "$1/../tasks/home"')).toBe('54321:54322:700\n')
   })
 
   it('starts no task whose secrets it cannot mount', () => {
