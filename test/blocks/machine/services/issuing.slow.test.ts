@@ -155,6 +155,11 @@ describe('the route for services', () => {
     expect(evicted.issued).toEqual([])
   })
 
+  it('withholds the certificate after a change of role during the signature', async () => {
+    const promoted = await requestDuring(async ({ ca }, nodeId) => await ca.setRole(nodeId, 'manager'))
+    expect(promoted).toMatchObject({ answer: { code: 'PEER_WRONG_ROLE' }, issued: [] })
+  })
+
   it('signs again under the new root after a rotation during the signature', async () => {
     const { answer, issued, nextKey } = await requestDuring(async ({ ca }) => await ca.rotateRoot())
     const newRoot = new X509Certificate(answer.bundle!.slice(answer.bundle!.lastIndexOf('-----BEGIN')))

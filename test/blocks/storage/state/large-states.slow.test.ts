@@ -60,6 +60,16 @@ describe('a state that outgrows one record of its store', () => {
     expect((await openTable({ store })).state()['list']).toHaveLength(2 * LIMIT)
   })
 
+  it('moves to parts at its first change, if the store gives the size as the reason of its refusal', async () => {
+    const refuse = vi.fn((): never => {
+      throw Object.assign(new Error('refused'), { code: 'ENTRY_TOO_LARGE' })
+    })
+    const { store, hasParts } = limitedStore(refuse)
+    await (await openTable({ store })).set('list', 'x'.repeat(2 * LIMIT))
+    expect(refuse).toHaveBeenCalledOnce()
+    expect(hasParts()).toBe(true)
+  })
+
   it('is damaged if a whole record follows a part', async () => {
     const { store, rows, written } = limitedStore()
     await (await openTable({ store })).set('list', 'x'.repeat(2 * LIMIT))
