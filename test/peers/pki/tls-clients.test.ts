@@ -85,6 +85,12 @@ describePeer("the clients of a node's identity", lacks, () => {
       expect(await host.run('connectWithAddedRoots')).toContain('identity.tls: ca was set on a copy')
     })
 
+    // Bun does not show these sockets, which its section in `docs/reference/compatibility.md` says.
+    if (runtime !== 'Bun')
+      it('refuse such a copy also on an open socket', async () => {
+        expect(await host.run('startTlsWithAddedRoots')).toContain('identity.tls: ca was set on a copy')
+      })
+
     it('hand out no object whose log has a private key', async () => {
       const { names, keys } = await host.run<{ names: string[]; keys: string[] }>('listObjects')
       const leaks: string[] = []

@@ -4,8 +4,10 @@
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { Agent, get } from 'node:https'
+import { createConnection } from 'node:net'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { connect } from 'node:tls'
 import { inspect } from 'node:util'
 import grpc from '@grpc/grpc-js'
 import { createCsr } from 'leastwise/identity'
@@ -126,6 +128,16 @@ const STEPS = {
   async connectWithAddedRoots() {
     const agent = new Agent({ ...tlsOf(state.worker)(), ca: manager.certificate })
     return await once(get(state.url, { agent }), 'response').then(
+      () => 'connected',
+      (error) => error.message,
+    )
+  },
+  async startTlsWithAddedRoots() {
+    const { hostname, port } = new URL(state.url)
+    const socket = createConnection(Number(port), hostname)
+    await once(socket, 'connect')
+    const secure = connect({ ...tlsOf(state.worker)(), ca: manager.certificate, socket })
+    return await once(secure, 'secureConnect').then(
       () => 'connected',
       (error) => error.message,
     )

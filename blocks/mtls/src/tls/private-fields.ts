@@ -140,6 +140,10 @@ function memberOf(holder: unknown, name: string): unknown {
 export const connectOptionsOf = (socket: TLSSocket): Readonly<Record<string, unknown>> =>
   Object(memberOf(socket, 'connect-options')) as Record<string, unknown>
 
+/** Returns the socket that owns a native handle. Deno has its own name for that member. */
+export const socketOfHandle = (handle: object): unknown =>
+  memberOf(handle, 'owner_symbol') ?? memberOf(handle, 'ownerSymbol')
+
 /** The chain of private members that leads from a TLS socket to the stream below it. Each runtime has its own. */
 const STREAM_PATH =
   'bun' in process.versions

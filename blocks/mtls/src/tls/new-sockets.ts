@@ -1,0 +1,34 @@
+// Finds the TLS sockets that a driver opens, so that their options can be checked before the handshake ends. An added
+// `checkServerIdentity` would see these options too, but in an agent it would replace the check of a request.
+
+import { createHook } from 'node:async_hooks'
+import { subscribe } from 'node:diagnostics_channel'
+import { TLSSocket } from 'node:tls'
+import { socketOfHandle } from './private-fields.ts'
+
+/**
+ * Calls `check` with new TLS sockets, at least once each. A socket is still being set up when the runtime shows it, so
+ * `check` gets the next tick.
+ *
+ * @returns A function to call just before a socket is created. Without it, only sockets that dial are found.
+ */
+export function watchNewSockets(check: (socket: TLSSocket) => void): () => void {
+  const checkIfSecure = (socket: unknown): void => {
+    if (socket instanceof TLSSocket) check(socket)
+  }
+  // Bun has only this channel, which does not show TLS that starts on an open socket.
+  subscribe('net.client.socket', (message) => {
+    process.nextTick(checkIfSecure, (message as { readonly socket: unknown }).socket)
+  })
+  const hook = createHook({
+    trackPromises: false,
+    init: (_id, type, _triggerId, handle) => {
+      if (type === 'TLSWRAP') process.nextTick(() => checkIfSecure(socketOfHandle(handle)))
+    },
+  })
+  return () => {
+    // A hook slows each asynchronous call of the process, so it stays only for this tick.
+    hook.enable()
+    process.nextTick(() => hook.disable())
+  }
+}
