@@ -29,6 +29,8 @@ export interface StoreReader<State> extends Pick<BlockState<State, never>, 'curr
   readonly last: () => LastRecord | null
   /** Reads and applies the new records, and returns them. */
   readonly readToEnd: () => Promise<readonly StoredRecord[]>
+  /** Returns the tag of the first new record that a read has found last, if it has this index. It may be unreadable. */
+  readonly tagOfFirstNew: (index: number) => string | undefined
   /** Makes a record that this process has stored the last one. `state` is the state after that record. */
   readonly applyOwnRecord: (stored: SealedRecord, state: State) => void
   /** Also accepts snapshots with this new unlock key from now on, because another process may have set it already. */
@@ -65,6 +67,7 @@ interface ReaderContext<State, Event> {
   /** The state of the block after `lastRecord`. */
   state: State
   lastRecord: LastRecord | null
+  firstNewRecord: Pick<Position, 'index' | 'tag'> | null
   /** The unlock key that `offerKey` has got last. */
   offeredWrapper: KeyWrapper | null
   status: ReadStatus
@@ -131,6 +134,8 @@ async function readNewRecords<State, Event>(reader: ReaderContext<State, Event>)
 
   const knownIndex = knownPosition?.index ?? -1
   const newRecords = records.filter(({ index }) => index > knownIndex)
+  const [firstNew] = newRecords
+  if (firstNew !== undefined) reader.firstNewRecord = { index: firstNew.index, tag: tagOf(firstNew) }
   // A snapshot has the whole state. The records before it are skipped, because they may have a former unlock key.
   const lastSnapshotOffset = newRecords.findLastIndex(isSnapshot)
   const neededRecords = lastSnapshotOffset === -1 ? newRecords : newRecords.slice(lastSnapshotOffset)
@@ -184,6 +189,7 @@ export function createStoreReader<State, Event>(
     changes: createNotifier(),
     state: rules.initial,
     lastRecord: null,
+    firstNewRecord: null,
     offeredWrapper: null,
     status: { kind: 'current' },
     lastReadAt: block.clock.now(),
@@ -192,6 +198,7 @@ export function createStoreReader<State, Event>(
     state: () => reader.state,
     last: () => reader.lastRecord,
     readToEnd: () => readToEnd(reader),
+    tagOfFirstNew: (index) => (reader.firstNewRecord?.index === index ? reader.firstNewRecord.tag : undefined),
     applyOwnRecord: (stored, state) => {
       setLastRecord(reader, stored, state)
       reader.changes.notify()

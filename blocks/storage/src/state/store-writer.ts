@@ -6,6 +6,7 @@
 // - A claim asks other processes to wait, so that a slow write does not lose each race for an index.
 // - A fence takes the index of a failed write, so that this write cannot arrive later.
 
+import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
 import { pause } from '@leastwise/base/node/pauses.ts'
 import type { Block } from '../block/open-block.ts'
 import { isRecordTooLarge, isStoreFull } from '../stores/failure-reason.ts'
@@ -97,6 +98,27 @@ interface Unknown {
   readonly result: 'unknown'
 }
 
+/**
+ * Returns the error for an unacknowledged record, if the read after it has failed. An error such as a wrong unlock key
+ * tells the caller that its change has had no effect. That is known only if another record has the index.
+ */
+function errorAfterAppend<State>(
+  writer: WriterState<State>,
+  { index, position }: SealedRecord,
+  cause: unknown,
+): unknown {
+  const tagAtIndex = writer.reader.tagOfFirstNew(index)
+  const isOvertaken = tagAtIndex !== undefined && tagAtIndex !== position.tag
+  if (isOvertaken || errorCodeOf(cause) === 'STORE_FAILED') return cause
+  const error = new writer.Refusal(
+    'STORE_FAILED',
+    'store.append has not confirmed the change, and the later records cannot be opened, so the change may be stored; fix the cause, and check the state before you repeat it',
+    { cause },
+  )
+  writer.doubt.appendFailed(index, error)
+  return error
+}
+
 /** Appends a record. Unless the store acknowledges it, a read shows whose record has the index. */
 async function append<State>(
   writer: WriterState<State>,
@@ -120,7 +142,10 @@ async function append<State>(
   const changesState = state !== reader.state()
   if (outcome.status === 'rejected' && changesState) doubt.appendFailed(nextRecord.index, outcome.reason)
 
-  const newRecords = isOversized ? await readWithRetry(reader) : await reader.readToEnd()
+  const read = isOversized ? readWithRetry(reader) : reader.readToEnd()
+  const newRecords = await read.catch((error: unknown) => {
+    throw errorAfterAppend(writer, nextRecord, error)
+  })
   const recordAtIndex = newRecords.find(({ index }) => index === nextRecord.index)
   const hasOtherRecords = newRecords.length > 0
   const listedTag = hasOtherRecords ? tagOfTrimmed(lastPositionOf(reader), nextRecord.index) : undefined
@@ -161,7 +186,11 @@ function settleUnknown<State>({ Refusal, doubt }: WriterState<State>, { index }:
  */
 async function wasTooLarge<State>(writer: WriterState<State>, { error, hasOtherRecords }: Failure): Promise<boolean> {
   if (hasOtherRecords || soundsFull(error)) return false
-  return (await writeEmpty(writer, writer.claimMs)) === 'done'
+  const result = await writeEmpty(writer, writer.claimMs).catch((probeError: unknown) => {
+    // The record that has overtaken the claim may be the large one, so no error may say that nothing is stored.
+    throw errorCodeOf(probeError) === 'STORE_FAILED' ? probeError : error
+  })
+  return result === 'done'
 }
 
 /** Appends a record. If several in a row are too large, all further ones are split into parts. */
