@@ -1,4 +1,4 @@
-// Finds the TLS sockets that a driver opens, so that their options can be checked before the handshake ends. An added
+// Finds the TLS sockets that a driver opens, so that their options can be checked before they carry data. An added
 // `checkServerIdentity` would see these options too, but in an agent it would replace the check of a request.
 
 import { createHook } from 'node:async_hooks'

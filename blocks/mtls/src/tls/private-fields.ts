@@ -136,9 +136,9 @@ function memberOf(holder: unknown, name: string): unknown {
   return Reflect.get(object, symbol ?? name)
 }
 
-/** Returns the options that `tls.connect` was called with, or an empty object. */
+/** Returns the options that `tls.connect` or else `new TLSSocket` was called with, or an empty object. */
 export const connectOptionsOf = (socket: TLSSocket): Readonly<Record<string, unknown>> =>
-  Object(memberOf(socket, 'connect-options')) as Record<string, unknown>
+  Object(memberOf(socket, 'connect-options') ?? memberOf(socket, '_tlsOptions')) as Record<string, unknown>
 
 /** Returns the socket that owns a native handle. Deno has its own name for that member. */
 export const socketOfHandle = (handle: object): unknown =>
