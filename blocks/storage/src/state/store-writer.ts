@@ -9,7 +9,7 @@
 import { errorCodeOf } from '@leastwise/base/errors/coded-errors.ts'
 import { pause } from '@leastwise/base/node/pauses.ts'
 import type { Block } from '../block/open-block.ts'
-import { isRecordTooLarge, isStoreFull } from '../stores/failure-reason.ts'
+import { isRecordTooLarge, isRefusedWrite, isStoreFull } from '../stores/failure-reason.ts'
 import type { PartedStore } from './record-parts.ts'
 import { type LastRecord, lastPositionOf, type StoreReader } from './store-reader.ts'
 import { type SealedRecord, sealEvents, tagOf, tagOfTrimmed } from './store-records.ts'
@@ -98,25 +98,10 @@ interface Unknown {
   readonly result: 'unknown'
 }
 
-/**
- * Returns the error for an unacknowledged record, if the read after it has failed. An error such as a wrong unlock key
- * tells the caller that its change has had no effect. That is known only if another record has the index.
- */
-function errorAfterAppend<State>(
-  writer: WriterState<State>,
-  { index, position }: SealedRecord,
-  cause: unknown,
-): unknown {
-  const tagAtIndex = writer.reader.tagOfFirstNew(index)
-  const isOvertaken = tagAtIndex !== undefined && tagAtIndex !== position.tag
-  if (isOvertaken || errorCodeOf(cause) === 'STORE_FAILED') return cause
-  const error = new writer.Refusal(
-    'STORE_FAILED',
-    'store.append has not confirmed the change, and the later records cannot be opened, so the change may be stored; fix the cause, and check the state before you repeat it',
-    { cause },
-  )
-  writer.doubt.appendFailed(index, error)
-  return error
+/** Whether a read has shown another record at the index of this one, even if that read has failed afterwards. */
+function isOvertaken<State>({ reader }: WriterState<State>, { index, position }: SealedRecord): boolean {
+  const tagAtIndex = reader.tagOfFirstNew(index)
+  return tagAtIndex !== undefined && tagAtIndex !== position.tag
 }
 
 /** Appends a record. Unless the store acknowledges it, a read shows whose record has the index. */
@@ -143,8 +128,17 @@ async function append<State>(
   if (outcome.status === 'rejected' && changesState) doubt.appendFailed(nextRecord.index, outcome.reason)
 
   const read = isOversized ? readWithRetry(reader) : reader.readToEnd()
-  const newRecords = await read.catch((error: unknown) => {
-    throw errorAfterAppend(writer, nextRecord, error)
+  const newRecords = await read.catch((cause: unknown) => {
+    // Any other code, such as that of a wrong unlock key, tells the caller that its change has had no effect.
+    const isRefused = outcome.status === 'rejected' && isRefusedWrite(outcome.reason)
+    if (errorCodeOf(cause) === 'STORE_FAILED' || isRefused || isOvertaken(writer, nextRecord)) throw cause
+    const error = new Refusal(
+      'STORE_FAILED',
+      'store.append has not confirmed the change, and the later records cannot be opened, so the change may be stored; fix the cause, and check the state before you repeat it',
+      { cause },
+    )
+    if (changesState) doubt.appendFailed(nextRecord.index, error)
+    throw error
   })
   const recordAtIndex = newRecords.find(({ index }) => index === nextRecord.index)
   const hasOtherRecords = newRecords.length > 0

@@ -47,6 +47,27 @@ describe.each([
     expect(events).toContain('missed')
   })
 
+  it('a change that the store has clearly refused fails for the key', async () => {
+    const { store, slow, other } = await setUp(rules)
+    store.append.mockImplementationOnce(async () => {
+      await other.set('other')
+      await other.lock({ unlockKey: NEXT })
+      throw new Error('the database is read-only')
+    })
+    await expect(slow.set('refused')).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
+  })
+
+  it('an unconfirmed snapshot of the same state leaves no change in doubt', async () => {
+    const { store, real, slow, other } = await setUp(rules)
+    store.append.mockImplementationOnce(async (...given) => {
+      await real.append(...given)
+      await other.lock({ unlockKey: NEXT })
+      return false
+    })
+    await expect(slow.rewrite(() => [])).rejects.toThrowCode('STORE_FAILED')
+    expect(slow.isInDoubt()).toBe(false)
+  })
+
   it('a change whose index that process has taken fails for the key', async () => {
     const { store, real, slow, other } = await setUp(rules)
     store.append.mockImplementationOnce(async (...given) => {
