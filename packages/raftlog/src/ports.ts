@@ -40,6 +40,9 @@ export interface CipherSuite extends Digest {
  * Stores the encoded key ring of a log, which holds its wrapped data key. `save` replaces the ring atomically, and
  * resolves when that is durable. If the store also holds other keys, such as the node's key, `save` must encrypt them
  * with the same `wrapper` in the same write.
+ *
+ * If `save` rejects in a log's change of its data key, the ring may still arrive. So the log stops, unless the error says
+ * that the store is full or denies the write. Open the log again only when that `save` can no longer arrive.
  */
 export interface KeyStore {
   /** Returns the bytes of the last `save`, or null if nothing was ever saved. */

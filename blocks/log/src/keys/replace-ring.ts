@@ -4,6 +4,7 @@
 import { equalBytes } from '@leastwise/base'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { KeyStore, KeyWrapper } from '@leastwise/raftlog/ports.ts'
+import { isRefusedWrite } from '@leastwise/storage/stores/failure-reason.ts'
 
 interface EncodedRing {
   readonly bytes: Uint8Array
@@ -21,6 +22,9 @@ const changedByStore = (): RaftLogError =>
     'STORE_FAILED',
     'keys.load does not return what keys.save was given; keep the previous key, and check that the store neither changes bytes nor cuts a long value',
   )
+
+/** Our own key stores write files, so their failed `save` is over. That of a remote store may still arrive. */
+const cannotArriveLater = (error: unknown): boolean => error instanceof RaftLogError || isRefusedWrite(error)
 
 export function createRingReplacer(store: KeyStore): ReplaceRing {
   /** The ring of a `save` with an unknown outcome. The store may hold this ring. */
@@ -40,7 +44,7 @@ export function createRingReplacer(store: KeyStore): ReplaceRing {
       // The store gets a copy, because it may wipe its argument.
       await store.save(next.bytes.slice(), next.wrapper)
     } catch (refusal) {
-      if (await holdsOneOf(former.bytes).catch(() => false)) return { refusal }
+      if (cannotArriveLater(refusal) && (await holdsOneOf(former.bytes).catch(() => false))) return { refusal }
       attempted = next.bytes
       throw refusal
     }

@@ -35,3 +35,29 @@ it('keeps the former key if the new ring never arrives', async () => {
   await expect(log.rewrap(wrapperFor(2))).rejects.toThrowCode('STORE_FAILED')
   expect(await readWithKey(1)).toEqual(['1:1:a'])
 })
+
+/** Lets a rotation fail in `save`. The result lets that ring reach the store. */
+async function failRotation({ log, keys }: Awaited<ReturnType<typeof createLogWithEntry>>, message: string) {
+  const save = vi.spyOn(keys, 'save').mockRejectedValueOnce(new Error(message))
+  const snapshot = async () => await Promise.resolve({ index: 0n, term: 0n, data: utf8('') })
+  await expect(log.rotateDek({ snapshot })).rejects.toThrow()
+  const [lateRing] = save.mock.lastCall!
+  return (): void => {
+    keys.bytes = lateRing
+  }
+}
+
+it.each([true, false])('stops after a save without an answer, and opens whole if it arrives: %s', async (arrives) => {
+  const bed = await createLogWithEntry()
+  const arrive = await failRotation(bed, 'timeout')
+  await expect(bed.log.append([utf8('b')])).rejects.toThrowCode('LOG_FAILED')
+  if (arrives) arrive()
+  expect(await bed.readWithKey(1)).toEqual(['1:1:a'])
+})
+
+it('goes on after a save that the store has clearly refused', async () => {
+  const bed = await createLogWithEntry()
+  await failRotation(bed, 'permission denied')
+  await bed.log.append([utf8('b')])
+  expect(await bed.readWithKey(1)).toEqual(['1:1:a', '2:1:b'])
+})
