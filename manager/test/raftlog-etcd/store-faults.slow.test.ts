@@ -67,6 +67,29 @@ it('follow ends at a refused login, unless it has retryRefusals', async () => {
   expect((await log.follow({ ...call, retryRefusals: true }).next()).value).toMatchObject({ kind: 'entries' })
 })
 
+it('a stored append whose answer is lost gives APPEND_UNKNOWN, whatever error the next read has', async () => {
+  let state: 'working' | 'armed' | 'lost' = 'working'
+  const cluster = testCluster((client) => ({
+    ...client,
+    txn: async (request, options) => {
+      if (state === 'lost') throw new EtcdLogError('ETCD_ANSWER_INVALID', 'the answer is cut')
+      const answer = await client.txn(request, options)
+      if (state === 'working' || request.compare.length === 0) return answer
+      state = 'lost'
+      throw new EtcdLogError('ETCD_UNREACHABLE', 'no answer')
+    },
+    range: async (request, options) => {
+      if (state === 'lost') throw new EtcdLogError('ETCD_ANSWER_INVALID', 'the answer is cut')
+      return await client.range(request, options)
+    },
+  }))
+  await using log = await cluster.create()
+  state = 'armed'
+  await expect(log.append([utf8('entry')])).rejects.toThrowCode('APPEND_UNKNOWN')
+  state = 'working'
+  expect(await log.refresh(call)).toMatchObject({ index: 1n })
+})
+
 it.each([
   [{}, 'APPEND_UNKNOWN', 'Example did not say whether'],
   [{ notApplied: true } as const, 'ETCD_UNREACHABLE', 'no answer'],

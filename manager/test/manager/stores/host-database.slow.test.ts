@@ -3,6 +3,7 @@ import { generateKeyPairSync } from 'node:crypto'
 import { createManualClock, type Store, systemClock } from 'leastwise/identity/node'
 import { memoryAnchor } from 'leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { StoredRecord } from '../../../../blocks/storage/src/stores/store.ts'
 import { testStore } from '../../../../test/support/test-store.ts'
 import { until } from '../../../../test/support/until.ts'
 import { replicasIn, secretNames, untilReady } from '../../support/replicas.ts'
@@ -93,6 +94,19 @@ describe('a manager in the database of its host', () => {
       await manager.close()
     })
     expect([...seen]).toEqual(['opening'])
+  })
+
+  it('gives APPEND_UNKNOWN for a stored change whose answer is lost, if the next read is damaged', async () => {
+    const { open, store, real } = setUp()
+    const manager = await open()
+    const cut = ({ index, record }: StoredRecord): StoredRecord => ({ index, record: record.subarray(0, 20) })
+    store.append.mockImplementation(async (...call) => {
+      const isStored = await real.append(...call)
+      if (!Buffer.from(call[2]).includes('/head')) return isStored
+      store.read.mockImplementation(async (...read) => (await real.read(...read)).map(cut))
+      throw new Error('Query read timeout')
+    })
+    await expect(manager.secrets.create({ name: 'db', value: 'heron' })).rejects.toThrowCode('APPEND_UNKNOWN')
   })
 
   it('goes on and starts again after the loss of a test write', async () => {

@@ -11,7 +11,7 @@ const CREATE: ClusterCommand = {
   now: 1,
 }
 
-function createCommitter() {
+function createCommitter(reader: object = {}) {
   let index = 0n
   const append = vi.fn(async (_entries: readonly Uint8Array[], { at }: { readonly at: bigint }) => ({
     last: (index = at),
@@ -20,7 +20,7 @@ function createCommitter() {
   const waits = { upToDate: done, reached: done, beRemembered: done }
   const { commit, fence } = createSharedLogCommitter(
     { append } as unknown as SharedLog,
-    { state: () => emptyCluster, index: () => index, broken: () => null, ...waits },
+    { state: () => emptyCluster, index: () => index, broken: () => null, ...waits, ...reader },
     { beginWrite: undefined, signal: new AbortController().signal },
   )
   return { commit, fence, append }
@@ -33,6 +33,22 @@ async function afterFailure(cause: string) {
   await expect(commit(() => [CREATE])).rejects.toThrowCode('APPEND_UNKNOWN')
   return { commit, fence, append: append.mockClear() }
 }
+
+describe('a change that may be stored when the reader of the log stops', () => {
+  const damage = new Error('a record is damaged')
+
+  it('fails with APPEND_UNKNOWN after an append without an answer', async () => {
+    const { commit, append } = createCommitter({ broken: vi.fn(() => damage).mockReturnValueOnce(null as never) })
+    append.mockRejectedValueOnce(new EtcdLogError('APPEND_UNKNOWN', 'the store did not say'))
+    await expect(commit(() => [CREATE])).rejects.toThrowCode('APPEND_UNKNOWN')
+    await expect(commit(() => [CREATE])).rejects.toBe(damage)
+  })
+
+  it('fails with APPEND_UNKNOWN after a confirmed append', async () => {
+    const { commit } = createCommitter({ reached: () => Promise.reject(damage) })
+    await expect(commit(() => [CREATE])).rejects.toMatchObject({ code: 'APPEND_UNKNOWN', cause: damage })
+  })
+})
 
 describe('a command without events on a shared log', () => {
   it('takes the index of an append that has timed out, with one empty entry', async () => {

@@ -121,7 +121,10 @@ async function change(
         lost = error
         continue
       }
-      if (!isUnreachable(error) && !(lost !== null && error !== full && isRefusal(error))) throw error
+      const isInDoubt = lost !== null && error !== full
+      if (!isUnreachable(error) && !(isInDoubt && isRefusal(error)))
+        // Any other error would tell the caller that the lost attempt has had no effect.
+        throw isInDoubt && !signal.aborted ? silent(view, lost) : error
       if (sent !== null && !wasNotApplied(error)) lost = chooseCause(lost, error)
       if (!(await pause())) throw lost === null ? error : silent(view, lost)
     }
