@@ -113,7 +113,7 @@ export function ageWrapper(options: AgeWrapperOptions): KeyWrapper {
       return await (loadGiven ?? load)()
     } catch (error) {
       const message =
-        'age-encryption cannot be loaded; install version 0.3 beside this package, and in a bundle give the option load'
+        'age-encryption cannot be loaded; install version 0.4 beside this package, and in a bundle give the option load'
       throw new RaftLogError('KEEPER_UNREACHABLE', message, { cause: error })
     }
   }

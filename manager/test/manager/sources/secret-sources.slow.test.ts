@@ -1,6 +1,6 @@
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { armor, Encrypter, generateIdentity, identityToRecipient } from 'age-encryption'
+import { armor, Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { ageSource, directorySource, vaultSource } from 'leastwise/sources'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type ServerIdentity, serverIdentity } from '../../../../test/blocks/mtls/support/server-identity.ts'
@@ -28,7 +28,7 @@ secretSourceContract('a volume of Kubernetes', async () => {
   })
 })
 
-const AGE_KEY = generateIdentity()
+const AGE_KEY = generateX25519Identity()
 
 async function ageFiles(isArmored: boolean): Promise<SourceUnderTest> {
   const directory = tempDir()
@@ -48,7 +48,7 @@ async function ageFiles(isArmored: boolean): Promise<SourceUnderTest> {
       writeFileSync(join(directory, path), isArmored ? armor.encode(file).replaceAll('\n', '\r\n') : file)
     },
     fail: async () => {
-      writeFileSync(identityFile, await generateIdentity())
+      writeFileSync(identityFile, await generateX25519Identity())
     },
   }
 }

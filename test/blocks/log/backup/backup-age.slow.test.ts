@@ -3,7 +3,6 @@ import {
   Decrypter,
   Encrypter,
   generateHybridIdentity,
-  generateIdentity,
   generateX25519Identity,
   identityToRecipient,
 } from 'age-encryption'
@@ -28,7 +27,7 @@ const quickly = () => Promise.resolve({ Encrypter: QuickEncrypter, Decrypter })
 
 describe('the age key wrapper', () => {
   it('lets each recipient restore a backup that the machine which made it cannot decrypt', async () => {
-    const [mine, yours] = [await generateX25519Identity(), await generateIdentity()]
+    const [mine, yours] = [await generateX25519Identity(), await generateX25519Identity()]
     const recipients = [await identityToRecipient(mine), await identityToRecipient(yours)]
     const log = memoryLog()
     await log.append([utf8('a'), utf8('b')])

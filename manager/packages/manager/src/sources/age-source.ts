@@ -42,7 +42,7 @@ async function decryptAgeFile(file: Secret, identities: readonly string[]): Prom
     )
   } catch (error) {
     return errorCodeOf(error) === 'KEEPER_UNREACHABLE'
-      ? sourceFailedError('the package age-encryption cannot be loaded; run npm install age-encryption@0.3', error)
+      ? sourceFailedError('the package age-encryption cannot be loaded; run npm install age-encryption@0.4', error)
       : sourceFailedError('the identity file has a damaged AGE-SECRET-KEY; copy it as age-keygen wrote it')
   }
 }
