@@ -7,23 +7,23 @@ import { TLSSocket } from 'node:tls'
 import { socketOfHandle } from './private-fields.ts'
 
 /**
- * Calls `check` with new TLS sockets, at least once each. A socket is still being set up when the runtime shows it, so
- * `check` gets the next tick.
+ * Calls `listener` with new TLS sockets, at least once each. A socket is still being set up when the runtime shows it, so
+ * `listener` gets the next tick.
  *
  * @returns A function to call just before a socket is created. Without it, only sockets that dial are found.
  */
-export function watchNewSockets(check: (socket: TLSSocket) => void): () => void {
-  const checkIfSecure = (socket: unknown): void => {
-    if (socket instanceof TLSSocket) check(socket)
+export function watchNewSockets(listener: (socket: TLSSocket) => void): () => void {
+  const reportIfSecure = (socket: unknown): void => {
+    if (socket instanceof TLSSocket) listener(socket)
   }
   // Bun has only this channel, which does not show TLS that starts on an open socket.
   subscribe('net.client.socket', (message) => {
-    process.nextTick(checkIfSecure, (message as { readonly socket: unknown }).socket)
+    process.nextTick(reportIfSecure, (message as { readonly socket: unknown }).socket)
   })
   const hook = createHook({
     trackPromises: false,
     init: (_id, type, _triggerId, handle) => {
-      if (type === 'TLSWRAP') process.nextTick(() => checkIfSecure(socketOfHandle(handle)))
+      if (type === 'TLSWRAP') process.nextTick(() => reportIfSecure(socketOfHandle(handle)))
     },
   })
   return () => {
