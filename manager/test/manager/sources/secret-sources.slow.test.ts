@@ -1,8 +1,9 @@
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { armor, Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption'
+import { armor, Encrypter, identityToRecipient } from 'age-encryption'
 import { ageSource, directorySource, vaultSource } from 'leastwise/sources'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { createAgeKey } from '../../../../blocks/trust/src/node/sealed/age.ts'
 import { type ServerIdentity, serverIdentity } from '../../../../test/blocks/mtls/support/server-identity.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { type SourceUnderTest, secretSourceContract, textFrom } from '../../ports/secret-source.ts'
@@ -28,7 +29,7 @@ secretSourceContract('a volume of Kubernetes', async () => {
   })
 })
 
-const AGE_KEY = generateX25519Identity()
+const AGE_KEY = createAgeKey().then(({ identity }) => identity)
 
 async function ageFiles(isArmored: boolean): Promise<SourceUnderTest> {
   const directory = tempDir()
@@ -48,7 +49,7 @@ async function ageFiles(isArmored: boolean): Promise<SourceUnderTest> {
       writeFileSync(join(directory, path), isArmored ? armor.encode(file).replaceAll('\n', '\r\n') : file)
     },
     fail: async () => {
-      writeFileSync(identityFile, await generateX25519Identity())
+      writeFileSync(identityFile, (await createAgeKey()).identity)
     },
   }
 }

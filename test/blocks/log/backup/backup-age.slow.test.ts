@@ -1,18 +1,15 @@
 import { inspect } from 'node:util'
-import {
-  Decrypter,
-  Encrypter,
-  generateHybridIdentity,
-  generateX25519Identity,
-  identityToRecipient,
-} from 'age-encryption'
+import { Decrypter, Encrypter, generateHybridIdentity, identityToRecipient } from 'age-encryption'
 import { ageWrapper, systemRandom } from 'leastwise/raftlog/node/parts'
 import { anyOf, type KeyWrapper, memoryLog, unlockKeyWrapper, verifyBackup } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { restoreBackup } from '../../../../blocks/log/src/backup/restore-backup.ts'
+import { createAgeKey } from '../../../../blocks/trust/src/node/sealed/age.ts'
 import { backupOf, inPieces, restoreOn, suite } from '../support/backup-support.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, partsOn, readAll, utf8 } from '../support/log-support.ts'
+
+const classicIdentity = async (): Promise<string> => (await createAgeKey()).identity
 
 const KEY = new Uint8Array(32).fill(0xa9)
 
@@ -27,7 +24,7 @@ const quickly = () => Promise.resolve({ Encrypter: QuickEncrypter, Decrypter })
 
 describe('the age key wrapper', () => {
   it('lets each recipient restore a backup that the machine which made it cannot decrypt', async () => {
-    const [mine, yours] = [await generateX25519Identity(), await generateX25519Identity()]
+    const [mine, yours] = [await classicIdentity(), await classicIdentity()]
     const recipients = [await identityToRecipient(mine), await identityToRecipient(yours)]
     const log = memoryLog()
     await log.append([utf8('a'), utf8('b')])
@@ -42,12 +39,12 @@ describe('the age key wrapper', () => {
       expect(await readAll(copy)).toEqual(['1:1:a', '2:1:b'])
       await copy.close()
     }
-    const stranger = ageWrapper({ identities: [await generateX25519Identity()] })
+    const stranger = ageWrapper({ identities: [await classicIdentity()] })
     await expect(verifyBackup(inPieces(bytes), { suite, wrapper: stranger })).rejects.toThrowCode('KEYS_WRONG')
   })
 
   it('accepts a forged backup for public recipients, unless the digest from the receipt is given', async () => {
-    const identity = await generateX25519Identity()
+    const identity = await classicIdentity()
     const recipients = [await identityToRecipient(identity)]
     const mine = ageWrapper({ identities: [identity] })
     const [genuine, forged] = [memoryLog(), memoryLog()]
@@ -68,7 +65,7 @@ describe('the age key wrapper', () => {
   })
 
   it('refuses a mix of post-quantum and classic recipients, because the weakest can unwrap the key', async () => {
-    const [safe, classic] = [await generateHybridIdentity(), await generateX25519Identity()]
+    const [safe, classic] = [await generateHybridIdentity(), await classicIdentity()]
     const recipients = [await identityToRecipient(safe), await identityToRecipient(classic)]
     await expect(ageWrapper({ recipients }).wrap(KEY)).rejects.toThrowCode('KEEPER_REFUSED')
     const [first = ''] = recipients
@@ -77,7 +74,7 @@ describe('the age key wrapper', () => {
   })
 
   it('returns null for garbage, truncated data and changed data', async () => {
-    const identity = await generateX25519Identity()
+    const identity = await classicIdentity()
     const wrapper = ageWrapper({ recipients: [await identityToRecipient(identity)], identities: [identity] })
     const wrapped = await wrapper.wrap(KEY)
     expect(await wrapper.unwrap(wrapped)).toEqual(KEY)
@@ -103,7 +100,7 @@ describe('the age key wrapper', () => {
     for (const [options, way] of [
       [{ recipients: ['MARKED'] }, 'wrap'],
       [{ identities: ['MARKED'] }, 'unwrap'],
-      [{ identities: [await generateX25519Identity()] }, 'wrap'],
+      [{ identities: [await classicIdentity()] }, 'wrap'],
     ] as const) {
       const error = await Promise.resolve(ageWrapper(options)[way](KEY)).catch((caught: unknown) => caught)
       expect(error).toMatchObject({ code: 'KEEPER_REFUSED' })
@@ -129,7 +126,7 @@ describe('a log whose lock is public', () => {
   const snapshot = (atLeast: bigint) => ({ index: atLeast, term: 1n, data: utf8('state') })
 
   it('cannot be created, neither with age recipients alone nor combined with other wrappers', async () => {
-    const identity = await generateX25519Identity()
+    const identity = await classicIdentity()
     const recipients = [await identityToRecipient(identity)]
     const disk = crashDisk()
     for (const wrapper of [ageWrapper({ recipients }), anyOf([unlockKey(), ageWrapper({ recipients })])]) {
@@ -144,7 +141,7 @@ describe('a log whose lock is public', () => {
   })
 
   it('still opens if release 0.1 created it, reports hasPublicLock, and can get a secret lock', async () => {
-    const identity = await generateX25519Identity()
+    const identity = await classicIdentity()
     const operator = ageWrapper({ recipients: [await identityToRecipient(identity)], identities: [identity] })
     const disk = crashDisk()
     const before = await createOn(disk, { wrapper: quiet(operator) })

@@ -19,9 +19,10 @@ export async function parseIdentity(identity: string): Promise<AgeKey | null> {
 
 /** Generates a key as `age-keygen` does. Use it as the rescue key of a zone. */
 export async function createAgeKey(): Promise<AgeKey> {
-  const { generateX25519Identity, identityToRecipient } = await loadAge()
-  const identity = await generateX25519Identity()
-  return { identity, recipient: await identityToRecipient(identity) }
+  const age = await loadAge()
+  // oxlint-disable-next-line typescript/no-deprecated -- a rescue must work with `age` before 1.3, which has only these keys
+  const identity = await age.generateX25519Identity()
+  return { identity, recipient: await age.identityToRecipient(identity) }
 }
 
 export async function encrypt(recipient: string, value: string | Uint8Array): Promise<Uint8Array> {
