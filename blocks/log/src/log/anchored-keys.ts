@@ -1,5 +1,6 @@
 // Ties the stored keys of a log to its rollback anchor, so that an attacker cannot bring back an older key ring.
 
+import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { KeyStore, KeyWrapper } from '@leastwise/raftlog/ports.ts'
 import type { AnchorGuard } from '../anchor/anchor-guard.ts'
 
@@ -7,7 +8,11 @@ import type { AnchorGuard } from '../anchor/anchor-guard.ts'
 export const anchoredKeys = (store: KeyStore, guard: AnchorGuard): KeyStore => ({
   load: async () => await store.load(),
   save: async (ring, wrapper) => {
-    await guard.saving(ring)
+    await guard.saving(ring).catch((cause: unknown) => {
+      // After an error of the application, the log would have to assume that the ring may still arrive.
+      if (cause instanceof RaftLogError) throw cause
+      throw new RaftLogError('ANCHOR_UNREACHABLE', 'the anchor has failed, so no key was stored; try again', { cause })
+    })
     await store.save(ring, wrapper)
     await guard.saved(ring)
   },

@@ -1,3 +1,4 @@
+import { memoryAnchor } from 'leastwise/raftlog/parts'
 import { expect, it, vi } from 'vitest'
 import { createLog, openLog } from '../../../../blocks/log/src/open/open-log.ts'
 import { MemoryKeys, wrapperFor } from '../../../packages/raftlog/envelope/envelope-bed.ts'
@@ -16,7 +17,7 @@ async function createLogWithEntry() {
     await using reopened = await openLog({ ...options, wrapper: wrapperFor(keyNumber) })
     return await readAll(reopened)
   }
-  return { log, keys, readWithKey }
+  return { log, keys, options, readWithKey }
 }
 
 it('changes the key although the first reads of the new ring fail or lag', async () => {
@@ -39,8 +40,8 @@ it('keeps the former key if the new ring never arrives', async () => {
 /** Lets a rotation fail in `save`. The result lets that ring reach the store. */
 async function failRotation({ log, keys }: Awaited<ReturnType<typeof createLogWithEntry>>, message: string) {
   const save = vi.spyOn(keys, 'save').mockRejectedValueOnce(new Error(message))
-  const snapshot = async () => await Promise.resolve({ index: 0n, term: 0n, data: utf8('') })
-  await expect(log.rotateDek({ snapshot })).rejects.toThrow()
+  const snapshot = async () => await Promise.resolve({ index: 1n, term: 1n, data: utf8('state') })
+  await expect(log.rotateDek({ snapshot })).rejects.toThrow(message)
   const [lateRing] = save.mock.lastCall!
   return (): void => {
     keys.bytes = lateRing
@@ -52,7 +53,11 @@ it.each([true, false])('stops after a save without an answer, and opens whole if
   const arrive = await failRotation(bed, 'timeout')
   await expect(bed.log.append([utf8('b')])).rejects.toThrowCode('LOG_FAILED')
   if (arrives) arrive()
-  expect(await bed.readWithKey(1)).toEqual(['1:1:a'])
+  // Under the new key, the snapshot has taken the place of the entry.
+  await bed.log.close()
+  await using reopened = await openLog({ ...bed.options, wrapper: wrapperFor(1) })
+  const stored = [await readAll(reopened), (await reopened.loadSnapshot())?.index]
+  expect(stored).toEqual(arrives ? [[], 1n] : [['1:1:a'], undefined])
 })
 
 it('goes on after a save that the store has clearly refused', async () => {
@@ -60,4 +65,19 @@ it('goes on after a save that the store has clearly refused', async () => {
   await failRotation(bed, 'permission denied')
   await bed.log.append([utf8('b')])
   expect(await bed.readWithKey(1)).toEqual(['1:1:a', '2:1:b'])
+})
+
+it("goes on after an application's anchor has failed before the save", async () => {
+  const real = memoryAnchor()
+  const advance: typeof real.advance = async (head, ...rest) => {
+    if (head.rings.length > 1) throw new Error('fetch failed')
+    return await real.advance(head, ...rest)
+  }
+  const anchor = { read: real.read, advance }
+  const place = { directory: tempDir(), clusterId: 'cluster', logId: 'log', keys: new MemoryKeys() }
+  await using log = await createLog({ ...place, wrapper: wrapperFor(1), anchoring: { anchor } })
+  const snapshot = async () => await Promise.resolve({ index: 0n, term: 0n, data: utf8('') })
+  await expect(log.rotateDek({ snapshot })).rejects.toThrowCode('ANCHOR_UNREACHABLE')
+  await log.append([utf8('a')])
+  expect(await readAll(log)).toEqual(['1:1:a'])
 })
