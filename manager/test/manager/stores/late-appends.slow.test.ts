@@ -11,7 +11,7 @@ const CREATE: ClusterCommand = {
   now: 1,
 }
 
-function createCommitter(reader: object = {}) {
+function createCommitter(reader: object = {}, signal = new AbortController().signal) {
   let index = 0n
   const append = vi.fn(async (_entries: readonly Uint8Array[], { at }: { readonly at: bigint }) => ({
     last: (index = at),
@@ -21,7 +21,7 @@ function createCommitter(reader: object = {}) {
   const { commit, fence } = createSharedLogCommitter(
     { append } as unknown as SharedLog,
     { state: () => emptyCluster, index: () => index, broken: () => null, ...waits, ...reader },
-    { beginWrite: undefined, signal: new AbortController().signal },
+    { beginWrite: undefined, signal },
   )
   return { commit, fence, append }
 }
@@ -45,7 +45,8 @@ describe('a change that may be stored when the reader of the log stops', () => {
   })
 
   it('fails with APPEND_UNKNOWN after a confirmed append', async () => {
-    const { commit } = createCommitter({ reached: () => Promise.reject(damage) })
+    const broken = vi.fn(() => damage).mockReturnValueOnce(null as never)
+    const { commit } = createCommitter({ broken, reached: () => Promise.reject(damage) }, AbortSignal.abort())
     await expect(commit(() => [CREATE])).rejects.toMatchObject({ code: 'APPEND_UNKNOWN', cause: damage })
   })
 })
