@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { type KeyFileContent, openKeyFile } from 'leastwise/identity/node/parts'
 import { unlockKeyWrapper } from 'leastwise/raftlog'
-import { describe, expect, it } from 'vitest'
-import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
+import { describe, expect, it, vi } from 'vitest'
+import { clearWrapper, type KeyFile } from '../../../../blocks/mtls/src/key-file/key-file.ts'
 import type { KeyWrapper } from '../../../../packages/identity/src/ports.ts'
 import { seededRandom } from '../../../../test/support/seeded-random.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
@@ -27,14 +27,16 @@ const RING = new Uint8Array([1, 2, 3])
 
 async function open(): Promise<{
   readonly keys: ManagerKeys
+  readonly file: KeyFile
   readonly stored: (wrapper: KeyWrapper) => Promise<KeyFileContent | null>
 }> {
   const path = join(tempDir(), 'node.key')
-  const file = await openKeyFile(path)
+  const file = { ...(await openKeyFile(path)) }
   const content = { ...first, companion: {} }
   await file.save(content, clearWrapper)
   return {
     keys: createManagerKeys({ file, wrapper: clearWrapper, content }),
+    file,
     stored: async (wrapper) => await (await openKeyFile(path)).load(wrapper),
   }
 }
@@ -49,6 +51,32 @@ describe("the manager's key file", () => {
       certificateChain: second.certificateChain,
       companion: { raftlog: RING },
     })
+  })
+
+  it.each([
+    ['the same lock', clearWrapper],
+    ['a new lock', locked],
+  ])('gets its former data keys back if a failed write with %s has replaced it', async (_, wrapper) => {
+    const { keys, file, stored } = await open()
+    await keys.keyStore.save(RING, clearWrapper)
+    const { save } = file
+    const spy = vi.spyOn(file, 'save').mockImplementationOnce(async (...given) => {
+      await save(...given)
+      throw new Error('the flush has failed')
+    })
+    await expect(keys.keyStore.save(Uint8Array.of(4), wrapper)).rejects.toThrow('flush')
+    spy.mockRejectedValueOnce(new Error('the disk still fails'))
+    await expect(keys.keyStore.load()).rejects.toThrow('still fails')
+    expect(await keys.keyStore.load()).toEqual(RING)
+    expect(await stored(clearWrapper)).toMatchObject({ companion: { raftlog: RING } })
+  })
+
+  it('gives its data keys on a full disk, if the failed write has not replaced it', async () => {
+    const { keys, file } = await open()
+    await keys.keyStore.save(RING, clearWrapper)
+    vi.spyOn(file, 'save').mockRejectedValue(new Error('no space left'))
+    await expect(keys.keyStore.save(Uint8Array.of(4), clearWrapper)).rejects.toThrow('no space')
+    expect(await keys.keyStore.load()).toEqual(RING)
   })
 
   it('turning on autolock encrypts the identity and the data keys in a single write of the key file', async () => {

@@ -1,4 +1,4 @@
-import { createSerialQueue, unwrapOwnKey } from '@leastwise/base'
+import { createSerialQueue, equalBytes, unwrapOwnKey } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
 import type { KeyWrapper } from '@leastwise/identity/ports.ts'
 import type { KeyFile } from '@leastwise/mtls/key-file/key-file.ts'
@@ -130,6 +130,8 @@ export function createManagerKeys({
   let sealed = startSealed
   let wrapper = startWrapper
   let staged: ManagerIdentity | null = null
+  /** A failed write may have replaced the file, as when only the flush of its directory has failed. */
+  let hasFailedWrite = false
   /** Writes run one at a time. Each write starts from the result of the previous one. */
   const inTurn = createSerialQueue()
 
@@ -141,12 +143,25 @@ export function createManagerKeys({
         ...next.content,
         companion: await replaceEncryptedKeyFileEntries(next.content.companion, secret, next.wrapper),
       }
+      hasFailedWrite = true
       await file.save(written, next.wrapper)
+      hasFailedWrite = false
       content = written
       wrapper = next.wrapper
       sealed = secret
     })
   }
+
+  /** The log goes on with the ring that it gets here, so the next start must find the same one in the file. */
+  const loadRing = async (): Promise<Uint8Array | null> =>
+    await inTurn(async () => {
+      const ring = content.companion[LOG_KEYRING_NAME] ?? null
+      if (!hasFailedWrite) return ring
+      const storedRing = (await file.load(wrapper).catch(() => null))?.companion[LOG_KEYRING_NAME] ?? null
+      if (storedRing === null || ring === null || !equalBytes(storedRing, ring)) await file.save(content, wrapper)
+      hasFailedWrite = false
+      return ring
+    })
 
   const saveCompanion = async (name: string, bytes: Uint8Array, nextWrapper?: KeyWrapper): Promise<void> => {
     await replace(() => ({
@@ -172,7 +187,7 @@ export function createManagerKeys({
       })
     },
     keyStore: {
-      load: () => Promise.resolve(content.companion[LOG_KEYRING_NAME] ?? null),
+      load: loadRing,
       save: async (keys, nextWrapper) => {
         await saveCompanion(LOG_KEYRING_NAME, keys, nextWrapper)
       },
