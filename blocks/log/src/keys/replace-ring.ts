@@ -44,7 +44,9 @@ export function createRingReplacer(store: KeyStore): ReplaceRing {
       // The store gets a copy, because it may wipe its argument.
       await store.save(next.bytes.slice(), next.wrapper)
     } catch (refusal) {
-      if (cannotArriveLater(refusal) && (await holdsOneOf(former.bytes).catch(() => false))) return { refusal }
+      // The store is read in each case, because a manager's store then undoes what the failed save has written.
+      const isUnchanged = await holdsOneOf(former.bytes).catch(() => false)
+      if (isUnchanged && cannotArriveLater(refusal)) return { refusal }
       attempted = next.bytes
       throw refusal
     }

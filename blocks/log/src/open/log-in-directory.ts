@@ -142,7 +142,12 @@ function trackLogOptions(
   const keys: KeyStore = {
     load: keyFile.load,
     save: async (ring, nextWrapper) => {
-      await keyFile.save(ring, nextWrapper)
+      const formerRing = nextWrapper === wrapper ? null : await keyFile.load()
+      await keyFile.save(ring, nextWrapper).catch(async (error: unknown) => {
+        // Only the flush may have failed. The application keeps its former unlock key, so the file must keep it too.
+        if (formerRing !== null) await keyFile.save(formerRing, wrapper).catch(() => undefined)
+        throw error
+      })
       wrapper = nextWrapper
     },
   }

@@ -60,6 +60,14 @@ it.each([true, false])('stops after a save without an answer, and opens whole if
   expect(stored).toEqual(arrives ? [[], 1n] : [['1:1:a'], undefined])
 })
 
+it("reads the store after each failed save, which lets a manager's store undo that save", async () => {
+  const { log, keys } = await createLogWithEntry()
+  const load = vi.spyOn(keys, 'load')
+  const save = vi.spyOn(keys, 'save').mockRejectedValueOnce(new Error('i/o error'))
+  await expect(log.rewrap(wrapperFor(2))).rejects.toThrow('i/o error')
+  expect(load.mock.invocationCallOrder.at(-1)).toBeGreaterThan(save.mock.invocationCallOrder[0]!)
+})
+
 it('goes on after a save that the store has clearly refused', async () => {
   const bed = await createLogWithEntry()
   await failRotation(bed, 'permission denied')
