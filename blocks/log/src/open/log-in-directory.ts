@@ -15,14 +15,14 @@ import { emitWarning } from '@leastwise/base/node/warning.ts'
 import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
 import { RaftLogError, type RaftLogErrorCode } from '@leastwise/raftlog/errors.ts'
 import { clearWrapper } from '@leastwise/raftlog/keys/key-wrapper.ts'
-import { fileKeyStore } from '@leastwise/raftlog/node/file-key-store.ts'
-import type { Clock, KeyStore, KeyWrapper } from '@leastwise/raftlog/ports.ts'
+import type { Clock, KeyWrapper } from '@leastwise/raftlog/ports.ts'
 import { resolveDataDirectory } from '@leastwise/storage/directory/adopt-directory.ts'
 import { prepareDataDirectory } from '@leastwise/storage/directory/data-directory.ts'
 import { openDirectories } from '@leastwise/storage/directory/open-directories.ts'
 import { retryUntilDirectoryFree } from '@leastwise/storage/directory/wait-for-directory.ts'
 import { isListening, listenIn } from '../disk/holder-socket.ts'
 import { createUnlockKeys, type UnlockKeys } from '../keys/unlock-keys.ts'
+import { directoryKeys } from './directory-keys.ts'
 import { createLog, type LogOptions, openLog } from './open-log.ts'
 import { openReopenableLog, type ReopenableLog } from './reopenable-log.ts'
 
@@ -137,22 +137,9 @@ function trackLogOptions(
   firstWrapper: KeyWrapper,
   clock: Clock | undefined,
 ): () => LogOptions {
-  const keyFile = fileKeyStore(join(directory, 'keys'))
-  let wrapper = firstWrapper
-  const keys: KeyStore = {
-    load: keyFile.load,
-    save: async (ring, nextWrapper) => {
-      const formerRing = nextWrapper === wrapper ? null : await keyFile.load()
-      await keyFile.save(ring, nextWrapper).catch(async (error: unknown) => {
-        // Only the flush may have failed. The application keeps its former unlock key, so the file must keep it too.
-        if (formerRing !== null) await keyFile.save(formerRing, wrapper).catch(() => undefined)
-        throw error
-      })
-      wrapper = nextWrapper
-    },
-  }
+  const { keys, wrapper } = directoryKeys(directory, firstWrapper)
   const fixed = { directory: join(directory, 'log'), clusterId: kind, logId: kind, keys, ...(clock && { clock }) }
-  return () => ({ ...fixed, wrapper })
+  return () => ({ ...fixed, wrapper: wrapper() })
 }
 
 interface OpenerOptions {

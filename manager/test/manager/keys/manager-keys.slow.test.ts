@@ -60,14 +60,15 @@ describe("the manager's key file", () => {
     const { keys, file, stored } = await open()
     await keys.keyStore.save(RING, clearWrapper)
     const { save } = file
-    const spy = vi.spyOn(file, 'save').mockImplementationOnce(async (...given) => {
+    const failFlush: KeyFile['save'] = async (...given) => {
       await save(...given)
       throw new Error('the flush has failed')
-    })
+    }
+    const spy = vi.spyOn(file, 'save').mockImplementationOnce(failFlush).mockImplementationOnce(failFlush)
     await expect(keys.keyStore.save(Uint8Array.of(4), wrapper)).rejects.toThrow('flush')
-    spy.mockRejectedValueOnce(new Error('the disk still fails'))
-    await expect(keys.keyStore.load()).rejects.toThrow('still fails')
+    await expect(keys.keyStore.load()).rejects.toThrow('flush')
     expect(await keys.keyStore.load()).toEqual(RING)
+    expect(spy).toHaveBeenCalledTimes(3)
     expect(await stored(clearWrapper)).toMatchObject({ companion: { raftlog: RING } })
   })
 

@@ -1,7 +1,7 @@
-import { statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -35,3 +35,21 @@ it.each(['lock', 'unlock'])(
     expect(reopened.state).toEqual(['a', 'b'])
   },
 )
+
+it('a journal keeps the files of both keys while no flush succeeds', requires('POSIX'), async () => {
+  const directory = join(tempDir(), 'journal')
+  const journal = await openJournal({ directory, initial: 0, evolve: (count: number) => count + 1 })
+  onTestFinished(async () => await journal.close().catch(() => undefined))
+  await journal.append('a')
+  const [keyPath, { ino: directoryId }] = [join(directory, 'keys'), statSync(directory)]
+  const { ino } = statSync(keyPath)
+  let isFailing = false
+  fakeFs('openSync', (path, real) => {
+    isFailing ||= statSync(keyPath).ino !== ino
+    if (isFailing && statSync(String(path), { throwIfNoEntry: false })?.ino === directoryId)
+      throw Object.assign(new Error('the directory was not flushed'), { code: 'EIO' })
+    return real()
+  })
+  await expect(journal.lock({ unlockKey: generateUnlockKey() })).rejects.toThrowCode('LOG_FAILED')
+  expect(readdirSync(join(directory, 'log'))).toContainEqual(expect.stringMatching(/\.next$/))
+})

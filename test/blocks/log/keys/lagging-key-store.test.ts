@@ -79,7 +79,7 @@ it("goes on after an application's anchor has failed before the save", async () 
   const real = memoryAnchor()
   const advance: typeof real.advance = async (head, ...rest) => {
     if (head.rings.length > 1) throw new Error('fetch failed')
-    return await real.advance(head, ...rest)
+    await real.advance(head, ...rest)
   }
   const anchor = { read: real.read, advance }
   const place = { directory: tempDir(), clusterId: 'cluster', logId: 'log', keys: new MemoryKeys() }

@@ -130,8 +130,11 @@ export function createManagerKeys({
   let sealed = startSealed
   let wrapper = startWrapper
   let staged: ManagerIdentity | null = null
-  /** A failed write may have replaced the file, as when only the flush of its directory has failed. */
-  let hasFailedWrite = false
+  /**
+   * A failed write may have replaced the file, as when only the flush of its directory has failed. The file is then
+   * `unknown`. Once a read has shown another key ring, it is `wrong` until a write has succeeded.
+   */
+  let fileStatus: 'right' | 'unknown' | 'wrong' = 'right'
   /** Writes run one at a time. Each write starts from the result of the previous one. */
   const inTurn = createSerialQueue()
 
@@ -143,23 +146,27 @@ export function createManagerKeys({
         ...next.content,
         companion: await replaceEncryptedKeyFileEntries(next.content.companion, secret, next.wrapper),
       }
-      hasFailedWrite = true
+      if (fileStatus === 'right') fileStatus = 'unknown'
       await file.save(written, next.wrapper)
-      hasFailedWrite = false
+      fileStatus = 'right'
       content = written
       wrapper = next.wrapper
       sealed = secret
     })
   }
 
+  const fileHas = async (ring: Uint8Array | null): Promise<boolean> => {
+    const storedRing = (await file.load(wrapper).catch(() => null))?.companion[LOG_KEYRING_NAME]
+    return storedRing !== undefined && ring !== null && equalBytes(storedRing, ring)
+  }
+
   /** The log goes on with the ring that it gets here, so the next start must find the same one in the file. */
   const loadRing = async (): Promise<Uint8Array | null> =>
     await inTurn(async () => {
       const ring = content.companion[LOG_KEYRING_NAME] ?? null
-      if (!hasFailedWrite) return ring
-      const storedRing = (await file.load(wrapper).catch(() => null))?.companion[LOG_KEYRING_NAME] ?? null
-      if (storedRing === null || ring === null || !equalBytes(storedRing, ring)) await file.save(content, wrapper)
-      hasFailedWrite = false
+      if (fileStatus === 'unknown' && !(await fileHas(ring))) fileStatus = 'wrong'
+      if (fileStatus === 'wrong') await file.save(content, wrapper)
+      fileStatus = 'right'
       return ring
     })
 
