@@ -1,10 +1,9 @@
 // Replaces the key ring in the application's key store. The log then deletes all files under the former key. So the new
 // ring counts only once the store has returned it unchanged.
 
-import { equalBytes } from '@leastwise/base'
+import { equalBytes, errorCodeOf } from '@leastwise/base'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { KeyStore, KeyWrapper } from '@leastwise/raftlog/ports.ts'
-import { isRefusedWrite } from '@leastwise/storage/stores/failure-reason.ts'
 
 interface EncodedRing {
   readonly bytes: Uint8Array
@@ -23,8 +22,12 @@ const changedByStore = (): RaftLogError =>
     'keys.load does not return what keys.save was given; keep the previous key, and check that the store neither changes bytes nor cuts a long value',
   )
 
+/** The codes of a full store, and of a manager's key file. */
+const FINAL_CODES: readonly (string | null)[] = ['DISK_FULL', 'ENOSPC', 'EDQUOT', 'KEY_FILE_WRITE_FAILED']
+
 /** Our own key stores write files, so their failed `save` is over. That of a remote store may still arrive. */
-const cannotArriveLater = (error: unknown): boolean => error instanceof RaftLogError || isRefusedWrite(error)
+const cannotArriveLater = (error: unknown): boolean =>
+  error instanceof RaftLogError || FINAL_CODES.includes(errorCodeOf(error))
 
 export function createRingReplacer(store: KeyStore): ReplaceRing {
   /** The ring of a `save` with an unknown outcome. The store may hold this ring. */

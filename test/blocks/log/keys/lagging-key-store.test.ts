@@ -1,3 +1,5 @@
+import { IdentityError } from 'leastwise/identity'
+import { RaftLogError } from 'leastwise/raftlog'
 import { memoryAnchor } from 'leastwise/raftlog/parts'
 import { expect, it, vi } from 'vitest'
 import { createLog, openLog } from '../../../../blocks/log/src/open/open-log.ts'
@@ -38,10 +40,10 @@ it('keeps the former key if the new ring never arrives', async () => {
 })
 
 /** Lets a rotation fail in `save`. The result lets that ring reach the store. */
-async function failRotation({ log, keys }: Awaited<ReturnType<typeof createLogWithEntry>>, message: string) {
-  const save = vi.spyOn(keys, 'save').mockRejectedValueOnce(new Error(message))
+async function failRotation({ log, keys }: Awaited<ReturnType<typeof createLogWithEntry>>, error: Error) {
+  const save = vi.spyOn(keys, 'save').mockRejectedValueOnce(error)
   const snapshot = async () => await Promise.resolve({ index: 1n, term: 1n, data: utf8('state') })
-  await expect(log.rotateDek({ snapshot })).rejects.toThrow(message)
+  await expect(log.rotateDek({ snapshot })).rejects.toThrow(error.message)
   const [lateRing] = save.mock.lastCall!
   return (): void => {
     keys.bytes = lateRing
@@ -50,7 +52,7 @@ async function failRotation({ log, keys }: Awaited<ReturnType<typeof createLogWi
 
 it.each([true, false])('stops after a save without an answer, and opens whole if it arrives: %s', async (arrives) => {
   const bed = await createLogWithEntry()
-  const arrive = await failRotation(bed, 'timeout')
+  const arrive = await failRotation(bed, new Error('timeout'))
   await expect(bed.log.append([utf8('b')])).rejects.toThrowCode('LOG_FAILED')
   if (arrives) arrive()
   // Under the new key, the snapshot has taken the place of the entry.
@@ -68,9 +70,12 @@ it("reads the store after each failed save, which lets a manager's store undo th
   expect(load.mock.invocationCallOrder.at(-1)).toBeGreaterThan(save.mock.invocationCallOrder[0]!)
 })
 
-it('goes on after a save that the store has clearly refused', async () => {
+it.each([
+  new RaftLogError('DISK_FULL', 'the disk is full'),
+  new IdentityError('KEY_FILE_WRITE_FAILED', 'cannot write the key file'),
+])('goes on after the failed write of a file: $code', async (error) => {
   const bed = await createLogWithEntry()
-  await failRotation(bed, 'permission denied')
+  await failRotation(bed, error)
   await bed.log.append([utf8('b')])
   expect(await bed.readWithKey(1)).toEqual(['1:1:a', '2:1:b'])
 })
