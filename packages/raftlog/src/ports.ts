@@ -41,8 +41,9 @@ export interface CipherSuite extends Digest {
  * resolves when that is durable. If the store also holds other keys, such as the node's key, `save` must encrypt them
  * with the same `wrapper` in the same write.
  *
- * If `save` rejects in a log's change of its data key, the ring may still arrive. So the log stops, unless the error is
- * a `RaftLogError`, or has the code of a full disk. Open the log again only when that `save` can no longer arrive.
+ * If `save` rejects when a log changes its keys, the ring may still arrive. So the log stops. Open it again only when that
+ * `save` can no longer arrive. The log goes on after the codes `DISK_FULL`, `ENOSPC`, `EDQUOT`, `EACCES` and `EROFS`, and
+ * after the errors of our own key files.
  */
 export interface KeyStore {
   /** Returns the bytes of the last `save`, or null if nothing was ever saved. */

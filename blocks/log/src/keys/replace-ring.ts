@@ -22,12 +22,14 @@ const changedByStore = (): RaftLogError =>
     'keys.load does not return what keys.save was given; keep the previous key, and check that the store neither changes bytes nor cuts a long value',
   )
 
-/** The codes of a full store, and of a manager's key file. */
-const FINAL_CODES: readonly (string | null)[] = ['DISK_FULL', 'ENOSPC', 'EDQUOT', 'KEY_FILE_WRITE_FAILED']
+/** The codes of a store that is full or denies the write, and of a manager's key file. */
+const FINAL_CODES: readonly string[] = ['DISK_FULL', 'ENOSPC', 'EDQUOT', 'EACCES', 'EROFS', 'KEY_FILE_WRITE_FAILED']
 
 /** Our own key stores write files, so their failed `save` is over. That of a remote store may still arrive. */
-const cannotArriveLater = (error: unknown): boolean =>
-  error instanceof RaftLogError || FINAL_CODES.includes(errorCodeOf(error))
+function cannotArriveLater(error: unknown): boolean {
+  const code = errorCodeOf(error) ?? ''
+  return error instanceof RaftLogError ? code !== 'STORE_FAILED' : FINAL_CODES.includes(code)
+}
 
 export function createRingReplacer(store: KeyStore): ReplaceRing {
   /** The ring of a `save` with an unknown outcome. The store may hold this ring. */

@@ -56,7 +56,8 @@ export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewra
           return
         }
         const key = await log.keys.rewrapped(wrapper)
-        const refused = await key.save().finally(key.wipe)
+        // If the ring may still arrive, this stops the log. That ring would lack the key of a later rotation.
+        const refused = await parts.loop.exclusive(key.save).finally(key.wipe)
         if (refused !== null) throw refused.refusal
       })
     },

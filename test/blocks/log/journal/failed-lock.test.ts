@@ -1,7 +1,7 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
 import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -36,10 +36,10 @@ it.each(['lock', 'unlock'])(
   },
 )
 
-it('a journal keeps the files of both keys while no flush succeeds', requires('POSIX'), async () => {
+it('a journal keeps the files of both keys while no flush succeeds, also at a restart', requires('POSIX'), async () => {
   const directory = join(tempDir(), 'journal')
-  const journal = await openJournal({ directory, initial: 0, evolve: (count: number) => count + 1 })
-  onTestFinished(async () => await journal.close().catch(() => undefined))
+  const options = { directory, initial: 0, evolve: (count: number) => count + 1 }
+  const journal = await openJournal(options)
   await journal.append('a')
   const [keyPath, { ino: directoryId }] = [join(directory, 'keys'), statSync(directory)]
   const { ino } = statSync(keyPath)
@@ -51,5 +51,7 @@ it('a journal keeps the files of both keys while no flush succeeds', requires('P
     return real()
   })
   await expect(journal.lock({ unlockKey: generateUnlockKey() })).rejects.toThrowCode('LOG_FAILED')
+  await journal.close()
+  await expect(openJournal(options)).rejects.toThrowCode('LOG_FAILED')
   expect(readdirSync(join(directory, 'log'))).toContainEqual(expect.stringMatching(/\.next$/))
 })

@@ -62,6 +62,18 @@ it.each([true, false])('stops after a save without an answer, and opens whole if
   expect(stored).toEqual(arrives ? [[], 1n] : [['1:1:a'], undefined])
 })
 
+it.each([new Error('timeout'), new RaftLogError('STORE_FAILED', 'timeout')])(
+  'stops after a rewrap whose save may still arrive: $name',
+  async (error) => {
+    const { log, keys, readWithKey } = await createLogWithEntry()
+    const save = vi.spyOn(keys, 'save').mockRejectedValueOnce(error)
+    await expect(log.rewrap(wrapperFor(2))).rejects.toThrow('timeout')
+    await expect(log.append([utf8('b')])).rejects.toThrowCode('LOG_FAILED')
+    ;[keys.bytes] = save.mock.lastCall!
+    expect(await readWithKey(2)).toEqual(['1:1:a'])
+  },
+)
+
 it("reads the store after each failed save, which lets a manager's store undo that save", async () => {
   const { log, keys } = await createLogWithEntry()
   const load = vi.spyOn(keys, 'load')
@@ -72,6 +84,7 @@ it("reads the store after each failed save, which lets a manager's store undo th
 
 it.each([
   new RaftLogError('DISK_FULL', 'the disk is full'),
+  Object.assign(new Error('permission denied'), { code: 'EACCES' }),
   new IdentityError('KEY_FILE_WRITE_FAILED', 'cannot write the key file'),
 ])('goes on after the failed write of a file: $code', async (error) => {
   const bed = await createLogWithEntry()
