@@ -3,14 +3,17 @@
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { equalBytes } from '@leastwise/base'
 import { syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
-import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { fileKeyStore } from '@leastwise/raftlog/node/file-key-store.ts'
+import { systemError } from '@leastwise/raftlog/node/system-error.ts'
 import type { KeyStore, KeyWrapper } from '@leastwise/raftlog/ports.ts'
 import { nameOfNext } from '../files/file-names.ts'
 
 export interface DirectoryKeys {
   readonly keys: KeyStore
+  /** An opening that only reads deletes nothing. So these keys need no flush, which a full disk may refuse. */
+  readonly keysForReading: KeyStore
   /** Returns the wrapper with which the file was last saved. */
   readonly wrapper: () => KeyWrapper
 }
@@ -23,10 +26,8 @@ export function directoryKeys(directory: string, firstWrapper: KeyWrapper): Dire
     // The loaded ring decides which files of a key change the log deletes. So a power failure must not bring back another.
     const names = await readdir(join(directory, 'log')).catch(() => [])
     if (names.some((name) => nameOfNext(name) !== null))
-      await syncDirectory(directory).catch((cause: unknown) => {
-        throw new RaftLogError('LOG_FAILED', 'the directory of the key file cannot be flushed; check the disk', {
-          cause,
-        })
+      await syncDirectory(directory).catch((error: unknown) => {
+        throw systemError(error)
       })
     return await keyFile.load()
   }
@@ -36,10 +37,13 @@ export function directoryKeys(directory: string, firstWrapper: KeyWrapper): Dire
     await keyFile.save(ring, nextWrapper).catch(async (error: unknown) => {
       // The file may be replaced, if only the flush has failed.
       if (formerRing !== null) await keyFile.save(formerRing, wrapper).catch(() => undefined)
+      // If the disk has refused that too, only the new key can open the log again.
+      const storedRing = await keyFile.load().catch(() => null)
+      if (storedRing !== null && equalBytes(storedRing, ring)) wrapper = nextWrapper
       throw error
     })
     wrapper = nextWrapper
   }
 
-  return { keys: { load, save }, wrapper: () => wrapper }
+  return { keys: { load, save }, keysForReading: keyFile, wrapper: () => wrapper }
 }

@@ -136,17 +136,17 @@ function trackLogOptions(
   directory: string,
   firstWrapper: KeyWrapper,
   clock: Clock | undefined,
-): () => LogOptions {
-  const { keys, wrapper } = directoryKeys(directory, firstWrapper)
-  const fixed = { directory: join(directory, 'log'), clusterId: kind, logId: kind, keys, ...(clock && { clock }) }
-  return () => ({ ...fixed, wrapper: wrapper() })
+): (use: 'read' | 'write') => LogOptions {
+  const { keys, keysForReading, wrapper } = directoryKeys(directory, firstWrapper)
+  const fixed = { directory: join(directory, 'log'), clusterId: kind, logId: kind, ...(clock && { clock }) }
+  return (use) => ({ ...fixed, keys: use === 'read' ? keysForReading : keys, wrapper: wrapper() })
 }
 
 interface OpenerOptions {
   readonly kind: LogKind
   readonly directory: string
   readonly unlockKeys: UnlockKeys | null
-  readonly currentOptions: () => LogOptions
+  readonly currentOptions: (use: 'write') => LogOptions
   /** Closes the reader's socket. */
   readonly unlisten: () => Promise<void>
 }
@@ -158,7 +158,7 @@ function createOpener({ kind, directory, unlockKeys, currentOptions, unlisten }:
   let hasNewKey = false
   let wasWritable = false
   const openForWriting = async (isFirst: boolean): Promise<SealedLog> => {
-    const options = currentOptions()
+    const options = currentOptions('write')
     const log = isFirst ? await openOrCreateLog(directory, options) : await openLog(options)
     // `log.repair` says that the opening has dropped an incomplete last write. Only the first opening warns of that.
     // A later one drops only a write whose failure this process has reported already.
@@ -201,7 +201,7 @@ async function openWithKeys(
   const { listen, unlisten } = createReaderSocket(directory)
   const opener = createOpener({ kind, directory, unlockKeys, currentOptions, unlisten })
   const reopenable = await openReopenableLog({
-    options: currentOptions,
+    options: () => currentOptions('read'),
     openForWriting: opener.openForWriting,
     // On a full disk, an existing journal opens for reading.
     // A Raft node that cannot write must not take part. A new journal has nothing to read.

@@ -1,10 +1,15 @@
 import { readdirSync, statSync } from 'node:fs'
+import fs from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
+
+const { rename: realRename } = fs
 
 /** Fails the flush of the directory that follows the next replacement of this file. */
 function failFlushAfterReplacing(path: string): void {
@@ -36,7 +41,8 @@ it.each(['lock', 'unlock'])(
   },
 )
 
-it('a journal keeps the files of both keys while no flush succeeds, also at a restart', requires('POSIX'), async () => {
+/** Opens a journal with one event, and lets its `lock` fail, because no flush of its directory succeeds any more. */
+async function afterFailedLock(code: string, expectedCode: string) {
   const directory = join(tempDir(), 'journal')
   const options = { directory, initial: 0, evolve: (count: number) => count + 1 }
   const journal = await openJournal(options)
@@ -47,11 +53,43 @@ it('a journal keeps the files of both keys while no flush succeeds, also at a re
   fakeFs('openSync', (path, real) => {
     isFailing ||= statSync(keyPath).ino !== ino
     if (isFailing && statSync(String(path), { throwIfNoEntry: false })?.ino === directoryId)
-      throw Object.assign(new Error('the directory was not flushed'), { code: 'EIO' })
+      throw Object.assign(new Error('the directory was not flushed'), { code })
     return real()
   })
-  await expect(journal.lock({ unlockKey: generateUnlockKey() })).rejects.toThrowCode('LOG_FAILED')
+  await expect(journal.lock({ unlockKey: generateUnlockKey() })).rejects.toThrowCode(expectedCode)
   await journal.close()
+  return { options, files: () => readdirSync(join(directory, 'log')) }
+}
+
+it('a journal keeps the files of both keys while no flush succeeds, also at a restart', requires('POSIX'), async () => {
+  const { options, files } = await afterFailedLock('EIO', 'LOG_FAILED')
   await expect(openJournal(options)).rejects.toThrowCode('LOG_FAILED')
-  expect(readdirSync(join(directory, 'log'))).toContainEqual(expect.stringMatching(/\.next$/))
+  expect(files()).toContainEqual(expect.stringMatching(/\.next$/))
+})
+
+it('a journal with the files of both keys opens for reading on a full disk', requires('POSIX'), async () => {
+  collectWarnings()
+  const { options, files } = await afterFailedLock('ENOSPC', 'DISK_FULL')
+  await using journal = await openJournal(options)
+  expect(journal.state).toBe(1)
+  expect(files()).toContainEqual(expect.stringMatching(/\.next$/))
+})
+
+it('a journal goes on without a key if a failed unlock cannot be undone', requires('POSIX'), async () => {
+  const directory = join(tempDir(), 'journal')
+  const options = { directory, initial: 0, evolve: (count: number) => count + 1 }
+  const journal = await openJournal({ ...options, unlockKey: generateUnlockKey() })
+  failFlushAfterReplacing(join(directory, 'keys'))
+  const rename = vi.spyOn(fs, 'rename')
+  onTestFinished(() => {
+    rename.mockRestore()
+    syncBuiltinESMExports()
+  })
+  rename.mockImplementationOnce(realRename).mockRejectedValueOnce(Object.assign(new Error('i/o'), { code: 'EIO' }))
+  syncBuiltinESMExports()
+  await expect(journal.unlock()).rejects.toThrowCode('LOG_FAILED')
+  await journal.append('a')
+  await journal.close()
+  await using reopened = await openJournal(options)
+  expect(reopened.state).toBe(1)
 })
