@@ -12,7 +12,7 @@ import { nameOfNext } from '../files/file-names.ts'
 
 export interface DirectoryKeys {
   readonly keys: KeyStore
-  /** An opening that only reads deletes nothing. So these keys need no flush, which a full disk may refuse. */
+  /** An opening that only reads deletes nothing. So these keys load even if the disk refuses a flush. */
   readonly keysForReading: KeyStore
   /** Returns the wrapper with which the file was last saved. */
   readonly wrapper: () => KeyWrapper
@@ -23,7 +23,8 @@ export function directoryKeys(directory: string, firstWrapper: KeyWrapper): Dire
   let wrapper = firstWrapper
 
   const load: KeyStore['load'] = async () => {
-    // The loaded ring decides which files of a key change the log deletes. So a power failure must not bring back another.
+    // The loaded ring decides which files of a key change the log deletes, so a power failure must not bring back another
+    // ring. `keyFile.load` flushes too, but ignores a failure.
     const names = await readdir(join(directory, 'log')).catch(() => [])
     if (names.some((name) => nameOfNext(name) !== null))
       await syncDirectory(directory).catch((error: unknown) => {

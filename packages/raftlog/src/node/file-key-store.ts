@@ -1,8 +1,10 @@
 import { hash } from 'node:crypto'
 import type { Stats } from 'node:fs'
 import { lstat } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { checkBytes, checkString } from '@leastwise/base'
 import { hasModeBits } from '@leastwise/base/node/platform.ts'
+import { syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
 import { RaftLogError } from '../errors.ts'
 import type { KeyStore } from '../ports.ts'
 import { readSmallFile, replaceSmallFile } from './small-file.ts'
@@ -82,6 +84,9 @@ export function fileKeyStore(path: string): KeyStore {
         check(found)
         ownStamp = stampOf(found)
       })
+      // The last save may have ended before its flush, and the caller now relies on these keys. A disk that refuses the
+      // flush must still give them, as for a backup.
+      if (keys !== null) await syncDirectory(dirname(path)).catch(() => undefined)
       ownDigests = new Set(keys === null ? [] : [digestOf(keys)])
       return keys
     },

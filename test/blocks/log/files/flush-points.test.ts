@@ -1,10 +1,13 @@
 import { open } from 'node:fs/promises'
+import { clearWrapper } from 'leastwise/raftlog'
+import { fileKeyStore } from 'leastwise/raftlog/node'
 import { type LogFiles, memoryAnchor } from 'leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { flusher } from '../../../../blocks/log/src/disk/flush.ts'
 import { nodeFiles } from '../../../../blocks/log/src/disk/node-files.ts'
 import { putMark, takeMark } from '../../../../blocks/log/src/files/restore-mark.ts'
 import { openLogInDirectory } from '../../../../blocks/log/src/open/log-in-directory.ts'
+import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { recordFlushes } from '../../../support/recorded-flushes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -110,6 +113,23 @@ describe('a log on disk', requires('Linux'), () => {
     expect(flushes()).toEqual(['/log/file: 3'])
     await files.truncate('file', 1)
     expect(flushes()).toEqual(['/log/file: 1'])
+  })
+
+  it('flushes the directory of a key file when it loads the keys, because the last save may have been cut', async () => {
+    const root = tempDir()
+    await fileKeyStore(`${root}/keys`).save(utf8('ring'), clearWrapper)
+    const flushes = await recordFlushes(root)
+    await fileKeyStore(`${root}/keys`).load()
+    expect(flushes()).toEqual(['/: keys'])
+  })
+
+  it('loads a key file even if its directory cannot be flushed', async () => {
+    const keys = fileKeyStore(`${tempDir()}/keys`)
+    await keys.save(utf8('ring'), clearWrapper)
+    fakeFs('openSync', () => {
+      throw Object.assign(new Error('i/o error'), { code: 'EIO' })
+    })
+    expect(await keys.load()).toEqual(utf8('ring'))
   })
 
   it('flushes each time, whether on the thread pool or not', async () => {

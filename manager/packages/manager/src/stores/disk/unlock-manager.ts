@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
 import { ClusterError } from '@leastwise/contract'
 import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
 import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
@@ -81,6 +82,9 @@ async function unlock(
   const used = wrapper ?? clearWrapper
   const content = await file.load(used)
   if (content === null) throw missingKeyFileError()
+  // The last save may have ended before its flush, and the log now deletes the files of other keys. A manager on a full
+  // disk must still open for reading.
+  await syncDirectory(places.state).catch(() => undefined)
   const { clusterId, nodeId } = readClusterAndNodeId(content)
   const keys = createManagerKeys({ file, wrapper: used, content, sealed: await decryptKeyFileEntries(content, used) })
   const sightingsFile = openLastSeenFile(places.sightings)
