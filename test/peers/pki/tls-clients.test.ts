@@ -87,7 +87,7 @@ describePeer("the clients of a node's identity", lacks, () => {
 
     // Bun does not show these sockets, which its section in `docs/reference/compatibility.md` says.
     if (runtime !== 'Bun')
-      it('refuse such a copy also on an open socket', async () => {
+      it('refuse a copy of the options with other roots on an open socket', async () => {
         expect(await host.run('startTlsWithAddedRoots')).toContain('identity.tls: ca was set on a copy')
       })
 

@@ -9,7 +9,7 @@ export const anchoredKeys = (store: KeyStore, guard: AnchorGuard): KeyStore => (
   load: async () => await store.load(),
   save: async (ring, wrapper) => {
     await guard.saving(ring).catch((cause: unknown) => {
-      // After an error of the application, the log would have to assume that the ring may still arrive.
+      // The log stops after an unknown error of `save`. This code tells the log that no ring was sent.
       if (cause instanceof RaftLogError) throw cause
       throw new RaftLogError('ANCHOR_UNREACHABLE', 'the anchor has failed, so no key was stored; try again', { cause })
     })

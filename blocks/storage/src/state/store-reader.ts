@@ -29,8 +29,11 @@ export interface StoreReader<State> extends Pick<BlockState<State, never>, 'curr
   readonly last: () => LastRecord | null
   /** Reads and applies the new records, and returns them. */
   readonly readToEnd: () => Promise<readonly StoredRecord[]>
-  /** Returns the tag of the first new record that a read has found last, if it has this index. It may be unreadable. */
-  readonly tagOfFirstNew: (index: number) => string | undefined
+  /**
+   * Returns the tag of the first record of the last read that had new records, if that record has this index. The tag
+   * is known even if the read could not decrypt its records.
+   */
+  readonly tagOfFirstNewRecord: (index: number) => string | undefined
   /** Makes a record that this process has stored the last one. `state` is the state after that record. */
   readonly applyOwnRecord: (stored: SealedRecord, state: State) => void
   /** Also accepts snapshots with this new unlock key from now on, because another process may have set it already. */
@@ -198,7 +201,7 @@ export function createStoreReader<State, Event>(
     state: () => reader.state,
     last: () => reader.lastRecord,
     readToEnd: () => readToEnd(reader),
-    tagOfFirstNew: (index) => (reader.firstNewRecord?.index === index ? reader.firstNewRecord.tag : undefined),
+    tagOfFirstNewRecord: (index) => (reader.firstNewRecord?.index === index ? reader.firstNewRecord.tag : undefined),
     applyOwnRecord: (stored, state) => {
       setLastRecord(reader, stored, state)
       reader.changes.notify()

@@ -100,7 +100,7 @@ interface Unknown {
 
 /** Whether a read has shown another record at the index of this one, even if that read has failed afterwards. */
 function isOvertaken<State>({ reader }: WriterState<State>, { index, position }: SealedRecord): boolean {
-  const tagAtIndex = reader.tagOfFirstNew(index)
+  const tagAtIndex = reader.tagOfFirstNewRecord(index)
   return tagAtIndex !== undefined && tagAtIndex !== position.tag
 }
 

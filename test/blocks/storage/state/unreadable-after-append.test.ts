@@ -47,7 +47,7 @@ describe.each([
     expect(events).toContain('missed')
   })
 
-  it('a change that the store has clearly refused fails for the key', async () => {
+  it('a change that the store has clearly refused fails with KEY_FILE_WRONG_KEY', async () => {
     const { store, slow, other } = await setUp(rules)
     store.append.mockImplementationOnce(async () => {
       await other.set('other')
@@ -68,7 +68,7 @@ describe.each([
     expect(slow.isInDoubt()).toBe(false)
   })
 
-  it('a change whose index that process has taken fails for the key', async () => {
+  it('a change whose index the other process has taken fails with KEY_FILE_WRONG_KEY', async () => {
     const { store, real, slow, other } = await setUp(rules)
     store.append.mockImplementationOnce(async (...given) => {
       await other.lock({ unlockKey: NEXT })
