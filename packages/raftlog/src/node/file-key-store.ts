@@ -84,10 +84,10 @@ export function fileKeyStore(path: string): KeyStore {
         check(found)
         ownStamp = stampOf(found)
       })
+      ownDigests = new Set(keys === null ? [] : [digestOf(keys)])
       // The last save may have ended before its flush, and the caller now relies on these keys. A disk that refuses the
       // flush must still give them, as for a backup.
       if (keys !== null) await syncDirectory(dirname(path)).catch(() => undefined)
-      ownDigests = new Set(keys === null ? [] : [digestOf(keys)])
       return keys
     },
     save: async (keys) => {

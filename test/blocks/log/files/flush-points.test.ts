@@ -1,4 +1,6 @@
+import fs from 'node:fs'
 import { open } from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { clearWrapper } from 'leastwise/raftlog'
 import { fileKeyStore } from 'leastwise/raftlog/node'
 import { type LogFiles, memoryAnchor } from 'leastwise/raftlog/parts'
@@ -121,6 +123,25 @@ describe('a log on disk', requires('Linux'), () => {
     const flushes = await recordFlushes(root)
     await fileKeyStore(`${root}/keys`).load()
     expect(flushes()).toEqual(['/: keys'])
+  })
+
+  it('saves a key file again after a save that has overlapped the flush of a load', async () => {
+    const keys = fileKeyStore(`${tempDir()}/keys`)
+    await keys.save(utf8('a'), clearWrapper)
+    const flushing = Promise.withResolvers<fs.NoParamCallback>()
+    const fsync = vi.spyOn(fs, 'fsync').mockImplementationOnce((_, done) => flushing.resolve(done))
+    syncBuiltinESMExports()
+    onTestFinished(() => {
+      fsync.mockRestore()
+      syncBuiltinESMExports()
+    })
+    const loading = keys.load()
+    const finishFlush = await flushing.promise
+    await keys.save(utf8('b'), clearWrapper)
+    finishFlush(null)
+    await loading
+    await keys.save(utf8('c'), clearWrapper)
+    expect(await keys.load()).toEqual(utf8('c'))
   })
 
   it('loads a key file even if its directory cannot be flushed', async () => {
