@@ -1,5 +1,6 @@
 import { lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { walkLiveDirectory } from './live-directory.ts'
 
 /** Something that must be found nowhere. */
 export interface Needle {
@@ -37,8 +38,7 @@ export interface ScanResult {
   readonly findings: readonly string[]
 }
 
-/** Reads every file under the directories byte by byte. */
-export function scanDirectories(directories: readonly string[], needles: readonly Needle[]): ScanResult {
+function scanOnce(directories: readonly string[], needles: readonly Needle[]): ScanResult {
   const forms = needles.flatMap(formsOf)
   let files = 0
   let bytes = 0
@@ -59,3 +59,7 @@ export function scanDirectories(directories: readonly string[], needles: readonl
   for (const directory of directories) visit(directory)
   return { files, bytes, findings }
 }
+
+/** Reads every file under the directories byte by byte. Their processes may still run. */
+export const scanDirectories = (directories: readonly string[], needles: readonly Needle[]): ScanResult =>
+  walkLiveDirectory(() => scanOnce(directories, needles))

@@ -1,5 +1,5 @@
 import { cpSync, lstatSync } from 'node:fs'
-import { walkLiveDirectory } from './files-below.ts'
+import { walkLiveDirectory } from '../../examples/sdk-demo/live-directory.ts'
 
 /** Copies a directory with its modes, and without sockets. */
 export function copyData(from: string, to: string): void {

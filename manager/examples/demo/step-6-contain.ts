@@ -1,5 +1,6 @@
 import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { walkLiveDirectory } from '@leastwise/examples/sdk-demo/live-directory'
 import { callManager, type TaskAnswer } from 'leastwise/operator'
 import { operate } from './processes.ts'
 import type { Scene } from './scene.ts'
@@ -15,7 +16,9 @@ async function secondManager({ cluster, managers: [joined], managerId }: Scene):
   if (joined !== undefined) return String((await joined.process.wait('ready'))['address'])
   // All that the first one has on its disk, and with it the key of the CA.
   const stolen = cluster.dataOf('stolen')
-  cpSync(cluster.managerData, stolen, { recursive: true, filter: (path) => !path.endsWith('.sock') })
+  walkLiveDirectory(() =>
+    cpSync(cluster.managerData, stolen, { recursive: true, filter: (path) => !path.endsWith('.sock') }),
+  )
   const { address } = await cluster.startManager('127.0.0.1:0', stolen).wait('ready')
   await cluster.operator(['node', 'renew', managerId], '', stolen)
   return String(address)

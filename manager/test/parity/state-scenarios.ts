@@ -1,7 +1,7 @@
 // The scenarios of eviction lists, delivery and storage.
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { generateUnlockKey } from 'leastwise/tokens/node'
-import { walkLiveDirectory } from '../../../test/support/files-below.ts'
+import { walkLiveDirectory } from '../../../examples/sdk-demo/live-directory.ts'
 import { collectWarnings } from '../../../test/support/warnings.ts'
 import { eventually, HOUR, MINUTE, type Side, type Worker } from './side.ts'
 import {

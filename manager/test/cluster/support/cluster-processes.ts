@@ -12,8 +12,8 @@ import {
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { walkLiveDirectory } from '../../../../examples/sdk-demo/live-directory.ts'
 import { isRoot } from '../../../../test/packages/secrets/node/tmpfs-root.ts'
-import { walkLiveDirectory } from '../../../../test/support/files-below.ts'
 import { callManager, type OperatorCall } from '../../../packages/cluster/src/operator/index.ts'
 import { type Outcome, operate, withOptions } from './operator-command.ts'
 

@@ -1,4 +1,5 @@
-import { cpSync, existsSync, lstatSync, rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
+import { copyData } from '../../../../test/support/copy-data.ts'
 import { createEventLaws } from './event-laws.ts'
 import { EPOCH, type Failure, type Machine, type Process, type Report } from './machine.ts'
 import { BALANCER, type World } from './world.ts'
@@ -45,7 +46,7 @@ export interface Member {
 
 export function copyDirectory(from: string, to: string): void {
   rmSync(to, { recursive: true, force: true })
-  if (existsSync(from)) cpSync(from, to, { recursive: true, filter: (path) => !lstatSync(path).isSocket() })
+  if (existsSync(from)) copyData(from, to)
 }
 
 /** The programs on the machines, and the facts that the laws need. */

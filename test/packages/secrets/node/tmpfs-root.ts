@@ -2,18 +2,19 @@ import { randomUUID } from 'node:crypto'
 import { chmodSync, lstatSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
+import { walkLiveDirectory } from '../../../../examples/sdk-demo/live-directory.ts'
 import type { SeenFile } from '../../../ports/secret-mount.ts'
 
 export const isRoot = process.geteuid?.() === 0
 
 /** Removes a directory tree, even if the modes of its directories deny access to their owner. */
 function removeTree(path: string): void {
-  const stat = lstatSync(path, { throwIfNoEntry: false })
-  if (stat === undefined) return
-  if (stat.isDirectory()) {
+  // The shell that wipes the files of a killed worker may be removing the same tree.
+  walkLiveDirectory(() => {
+    if (lstatSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return
     chmodSync(path, 0o700)
     for (const name of readdirSync(path)) removeTree(join(path, name))
-  }
+  })
   rmSync(path, { recursive: true, force: true })
 }
 
