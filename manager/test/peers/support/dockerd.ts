@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { program } from '../../../../test/peers/support/needs.ts'
 import { isAlive, type Namespace } from '../../../../test/peers/support/netns.ts'
 import { until } from '../../../../test/peers/support/until.ts'
+import { killIfRunning } from '../../../../test/support/kill-if-running.ts'
 
 /** What a command left behind. */
 export interface Outcome {
@@ -86,14 +87,6 @@ export const mountsOf = (directory: string): readonly string[] =>
     .filter((point) => point.startsWith(`${directory}/`))
     .reverse()
 
-const kill = (pid: number, signal: NodeJS.Signals): void => {
-  try {
-    process.kill(pid, signal)
-  } catch {
-    // gone already
-  }
-}
-
 const hasEnded = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null
 
 async function endProcesses(child: ChildProcess, directory: string): Promise<void> {
@@ -104,7 +97,7 @@ async function endProcesses(child: ChildProcess, directory: string): Promise<voi
   }
   await until('the processes of the engine end', STOP_MS, () => {
     const left = processesOf(directory)
-    for (const pid of left) kill(pid, 'SIGKILL')
+    for (const pid of left) killIfRunning(pid, 'SIGKILL')
     return left.length === 0 ? true : null
   })
 }

@@ -6,6 +6,7 @@ import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
 import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/peers/support/until.ts'
+import { killIfRunning } from '../../../../test/support/kill-if-running.ts'
 import { importBusybox } from '../support/busybox-image.ts'
 import { type DockerEngine, processesOf, startDockerd } from '../support/dockerd.ts'
 import { type OrchestratorProcess, startManagerProcess, startProcess } from '../support/orchestrator.ts'
@@ -115,8 +116,11 @@ describePeer('the copies of a service on a real engine', NEEDS, () => {
   it('the next worker stops the database in order if the helper process was killed too', async () => {
     await startDatabase('start')
     letEnd()
-    const isHelper = (pid: number): boolean => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('leastwise-keeper')
-    for (const pid of processesOf(engine.directory).filter(isHelper)) process.kill(pid, 'SIGKILL')
+    const helpers = processesOf('leastwise-keeper')
+    const ownHelpers = processesOf(engine.directory).filter((pid) => helpers.includes(pid))
+    expect(ownHelpers).not.toEqual([])
+    // The helper of the previous test's worker may be ending.
+    for (const pid of ownHelpers) killIfRunning(pid, 'SIGKILL')
     await worker.kill()
     await startWorker()
     await untilLog('start', 'signal', 'end', 'start')

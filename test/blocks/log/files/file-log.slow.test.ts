@@ -165,6 +165,8 @@ describe('a log in a directory', () => {
     const holder = `${pid} ${stat()[19]} ${boot} y\n`
     writeFileSync(join(options.directory, 'LOCK'), holder)
     await expect(openLog(options)).rejects.toThrowCode('LOG_BUSY')
+    // Until its `exec`, the shell would reap its child.
+    await expect.poll(() => readFileSync(`/proc/${parent.pid}/comm`, 'utf8'), { timeout: 5000 }).toBe('sleep\n')
     process.kill(pid, 'SIGKILL')
     await expect.poll(() => stat()[0], { timeout: 5000 }).toBe('Z')
     await (await openLog(options)).close()
