@@ -17,7 +17,7 @@ export async function addAgentRoutes(app: FastifyInstance, fleet: Fleet): Promis
     if (request.method !== 'POST' || request.url !== '/heartbeat') throw new Refusal(404, 'there is no such route')
     const { nodeId } = identity.peerOf(request, 'worker')
     // An agent that does not send this header counts as one without a task.
-    if (request.headers['has-task'] === 'true') await recordHeartbeat(fleet, nodeId)
+    if (request.headers['has-task'] === 'true') await recordHeartbeat(fleet, { nodeId, hasTask: true })
     else await assignService(fleet, nodeId)
   }
 
