@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { killIfRunning } from '../../../../test/support/kill-if-running.ts'
+import { systemProcesses } from '../../../../blocks/worker/src/processes/task-processes.ts'
 import { until } from '../../../../test/support/until.ts'
 import type { NodeAnswer } from '../../../packages/contract/src/answers/nodes.ts'
 import type { NewTokenAnswer, TokenAnswer } from '../../../packages/contract/src/answers/tokens.ts'
@@ -187,7 +187,7 @@ describe('a worker that has joined', () => {
     const killed = worker.process.kill('SIGKILL')
     const group = -Number(started['pid'])
     // In a namespace the task dies with its worker; elsewhere it goes here as with a machine that loses its power.
-    if (started['isolation'] !== 'namespace') killIfRunning(group, 'SIGKILL')
+    if (started['isolation'] !== 'namespace') systemProcesses.kill(group, 'SIGKILL')
     await killed
     await until('the end of the task', () => !isAlive(group))
     answerOf(await manager.operate(['task', 'rm', task.id]))

@@ -3,10 +3,10 @@ import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { systemProcesses } from '../../../../blocks/worker/src/processes/task-processes.ts'
 import { program } from '../../../../test/peers/support/needs.ts'
 import { isAlive, type Namespace } from '../../../../test/peers/support/netns.ts'
 import { until } from '../../../../test/peers/support/until.ts'
-import { killIfRunning } from '../../../../test/support/kill-if-running.ts'
 
 /** What a command left behind. */
 export interface Outcome {
@@ -97,7 +97,7 @@ async function endProcesses(child: ChildProcess, directory: string): Promise<voi
   }
   await until('the processes of the engine end', STOP_MS, () => {
     const left = processesOf(directory)
-    for (const pid of left) killIfRunning(pid, 'SIGKILL')
+    for (const pid of left) systemProcesses.kill(pid, 'SIGKILL')
     return left.length === 0 ? true : null
   })
 }

@@ -2,11 +2,11 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { connectManager } from 'leastwise/operator'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { systemProcesses } from '../../../../blocks/worker/src/processes/task-processes.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
 import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/peers/support/until.ts'
-import { killIfRunning } from '../../../../test/support/kill-if-running.ts'
 import { importBusybox } from '../support/busybox-image.ts'
 import { type DockerEngine, processesOf, startDockerd } from '../support/dockerd.ts'
 import { type OrchestratorProcess, startManagerProcess, startProcess } from '../support/orchestrator.ts'
@@ -116,11 +116,12 @@ describePeer('the copies of a service on a real engine', NEEDS, () => {
   it('the next worker stops the database in order if the helper process was killed too', async () => {
     await startDatabase('start')
     letEnd()
-    const helpers = processesOf('leastwise-keeper')
-    const ownHelpers = processesOf(engine.directory).filter((pid) => helpers.includes(pid))
-    expect(ownHelpers).not.toEqual([])
     // The helper of the previous test's worker may be ending.
-    for (const pid of ownHelpers) killIfRunning(pid, 'SIGKILL')
+    const isHelper = (pid: number): boolean =>
+      systemProcesses.read(pid, 'cmdline')?.includes('leastwise-keeper') === true
+    const helpers = processesOf(engine.directory).filter(isHelper)
+    expect(helpers).not.toEqual([])
+    for (const pid of helpers) systemProcesses.kill(pid, 'SIGKILL')
     await worker.kill()
     await startWorker()
     await untilLog('start', 'signal', 'end', 'start')
