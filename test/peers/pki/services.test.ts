@@ -1,4 +1,4 @@
-// nginx with the settings of docs/guides/services.md, clients that know nothing of Leastwise, and PostgreSQL.
+// nginx with the settings of examples/recipes/services.md, clients that know nothing of Leastwise, and PostgreSQL.
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { Agent } from 'node:https'
@@ -15,7 +15,7 @@ import { describePeer, needs } from '../support/needs.ts'
 import { startPostgres } from '../support/postgres.ts'
 import { createNginxCertificate } from '../support/web-proxies.ts'
 
-const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/guides/services.md'), 'utf8')
+const PAGE = readFileSync(join(import.meta.dirname, '../../../examples/recipes/services.md'), 'utf8')
 const SCRIPT = blocks(PAGE).find(({ flags }) => flags.includes('nginx/start.sh'))!.text
 const HELLO = 'hello from nginx'
 

@@ -16,5 +16,6 @@ describePeer('examples/recipes/move.md', needs('root', 'unshare', 'ip', 'initdb'
     for (const title of ['Delete the source', 'Delete the source', 'Move back']) await runPage(shell, section(title))
     await runPage(shell, section('Move back').replace('$ node back.mjs\n', "$&…\n…code: 'STATE_MOVED'…\n…\n"))
     await runPage(shell, section('If the target is lost'))
+    await runPage(shell, section('Move a cluster of the pure functions'))
   })
 })
