@@ -43,8 +43,19 @@ export function createIdentityServers(parts: ServerParts): Pick<Identity, 'serve
 const isGrpcCall = (request: object): request is GrpcCall =>
   typeof Reflect.get(request, 'getAuthContext') === 'function'
 
+/** Returns the connection of a request of `node:https` or `node:http2`, and null for any other value. */
+export function socketOfRequest(givenRequest: unknown): TLSSocket | null {
+  const request = Object(givenRequest) as object
+  // A request of HTTP/2 shows only a proxy of its socket.
+  const socket = socketBehind(request instanceof TLSSocket ? request : Reflect.get(request, 'socket'))
+  if (socket instanceof TLSSocket) return socket
+  if (request instanceof Http2ServerRequest && request.stream.destroyed)
+    throw new IdentityError('PEER_DISCONNECTED', 'the stream of the request is closed; drop the request')
+  return null
+}
+
 /** Returns the connection of a request of `node:https` or `node:http2`, or of a gRPC call. */
-export function socketOf(givenRequest: unknown, call = 'identity.peerOf'): TLSSocket {
+export function socketOf(givenRequest: unknown): TLSSocket {
   const request = Object(givenRequest) as object
   if (isGrpcCall(request)) {
     const socket = socketOfGrpcCall(request)
@@ -54,10 +65,7 @@ export function socketOf(givenRequest: unknown, call = 'identity.peerOf'): TLSSo
       'the call has no client certificate; it must be open, and come through identity.serveGrpc',
     )
   }
-  // A request of HTTP/2 shows only a proxy of its socket.
-  const socket = socketBehind(request instanceof TLSSocket ? request : Reflect.get(request, 'socket'))
-  if (socket instanceof TLSSocket) return socket
-  if (request instanceof Http2ServerRequest && request.stream.destroyed)
-    throw new IdentityError('PEER_DISCONNECTED', 'the stream of the request is closed; drop the request')
-  throw new TypeError(`${call}: give a request of a node:https or node:http2 server, or a gRPC call`)
+  const socket = socketOfRequest(request)
+  if (socket !== null) return socket
+  throw new TypeError('identity.peerOf: give a request of a node:https or node:http2 server, or a gRPC call')
 }
