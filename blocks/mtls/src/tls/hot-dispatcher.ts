@@ -8,7 +8,9 @@ import type { TLSSocket } from 'node:tls'
 import { checkNotPolluted, copySettings, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
 import { keepAlive } from '@leastwise/base/node/platform.ts'
 import { undiciConnections } from './cut-connection.ts'
+import { onDrainNotice } from './drain-session.ts'
 import type { Dialer, HotTls } from './hot-tls-types.ts'
+import { sessionOf } from './private-fields.ts'
 import { DIAL_SETTINGS, type DialSettings, dialSettingsOf } from './stock-settings.ts'
 import type { AlpnProtocol, ManagerServerName } from './tls-options.ts'
 import { ALPN_PROTOCOLS, SERVER_NAME } from './tls-rules.ts'
@@ -57,8 +59,17 @@ function readConnectorOptions(call: string, options: HotConnectorOptions): HotCo
 /** The delay of TCP keep-alive that `undici` sets, in milliseconds. */
 const KEEP_ALIVE_DELAY_MS = 60_000
 
-/** @param opened - Called with each new connection, before its handshake. */
-function createConnector(hot: Dialer, options: HotConnectorOptions, opened: (socket: TLSSocket) => void): Connector {
+/**
+ * Calls `retire` when an HTTP/2 server announces its GOAWAY frame. `undici` would keep sending until that frame
+ * arrives, and it cannot repeat a refused request whose body is a stream, as each body of `fetch` is.
+ */
+function retireAtDrainNotice(socket: TLSSocket, retire: () => void): void {
+  const session = socket.alpnProtocol === 'h2' ? sessionOf(socket) : undefined
+  if (session !== undefined) onDrainNotice(session, retire)
+}
+
+/** @param retire - Called when one of the connections must take no more requests. */
+function createConnector(hot: Dialer, options: HotConnectorOptions, retire: () => void): Connector {
   checkNotPolluted('servername')
   const { protocols = ['http/1.1'], servername = 'swarm-manager' } = options
   const { timeout, ...settings } = dialSettingsOf(options.connect ?? {})
@@ -78,13 +89,19 @@ function createConnector(hot: Dialer, options: HotConnectorOptions, opened: (soc
       servername,
     })
     if (tcp.keepAlive) keepAlive(socket, tcp.keepAliveInitialDelay)
-    opened(socket.setNoDelay())
+    socket.setNoDelay()
+    whenRetired(hot, socket, retire)
     whenAdmitted(socket, (error) => {
       // From now on, `cutConnection` destroys this socket with the code `UND_ERR_SOCKET`. That must not happen during
       // the handshake: after a connector has failed with that code, `undici` connects again without end.
       undiciConnections.add(socket)
-      if (error === null) callback(null, socket)
-      else callback(error, null)
+      if (error !== null) {
+        callback(error, null)
+        return
+      }
+      // `undici` opens its HTTP/2 session during this call.
+      callback(null, socket)
+      retireAtDrainNotice(socket, retire)
     })
   }
 }
@@ -195,7 +212,7 @@ function createInnerDispatchers<Dispatcher extends ClosableDispatcher>(
     const replaceIfCurrent = (): void => {
       if (isOpen && newDispatcher === current) replace()
     }
-    const connector = createConnector(hot, options, (socket) => whenRetired(hot, socket, replaceIfCurrent))
+    const connector = createConnector(hot, options, replaceIfCurrent)
     const newDispatcher = create(connector)
     if (newDispatcher instanceof EventEmitter)
       for (const event of EVENTS) newDispatcher.on(event, (...facts: unknown[]) => events.emit(event, ...facts))

@@ -60,7 +60,7 @@ export type Connection = Pick<IncomingMessage, 'socket'> | TLSSocket
  * - **HTTP/2 and gRPC** drain with a GOAWAY frame. A client of `node:http2` opens a new session when `session.closed`
  *   is true. A request that the client sends before the frame arrives is refused with `NGHTTP2_REFUSED_STREAM` before
  *   the server acts on it. The server sends the frame during a pause in the traffic, so this is rare. Send such a
- *   request again; gRPC does so by itself. `undici` with `allowH2` fails its open requests at every GOAWAY frame.
+ *   request again; gRPC does so by itself. A dispatcher changes to a new connection before the frame is sent.
  * - **Long-lived streams,** such as WebSockets or plain `node:tls`, stay open until the certificate of either side
  *   expires. The client must then reconnect.
  */
