@@ -19,7 +19,7 @@ describePeer("the manual's GRANT for MariaDB", needs('mariadbd'), () => {
     await admin.query('CREATE DATABASE mysql; USE mysql')
     await admin.query(readFileSync('/usr/share/mysql/mysql_system_tables.sql', 'utf8'))
     await admin.query("FLUSH PRIVILEGES; CREATE DATABASE fleet; CREATE USER 'fleet'")
-    const grant = blocks(readPage('guides/storage.md')).find(({ language }) => language === 'sql')!
+    const grant = blocks(readPage('reference/databases.md')).find(({ language }) => language === 'sql')!
     await admin.query(grant.text)
 
     const pool = createPool({ host: url.hostname, port: Number(url.port), user: 'fleet', database: 'fleet' })
