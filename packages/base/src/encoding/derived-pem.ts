@@ -1,0 +1,10 @@
+/**
+ * This member is true for an object whose `pem` is a getter that encodes its `der`. No message from a network can have
+ * a symbol.
+ */
+export const DERIVED_PEM: unique symbol = /* @__PURE__ */ Symbol.for('leastwise.derived-pem')
+
+/** Whether `pem` can hold nothing but `der`. A field of that name would hide the getter. */
+export function hasDerivedPem(value: object): boolean {
+  return Reflect.get(value, DERIVED_PEM) === true && !Object.hasOwn(value, 'pem')
+}
