@@ -82,9 +82,9 @@ function writeZeros(descriptor: number, size: number): void {
 }
 
 /** Takes ownership of a directory back, so that no other user can add anything to it. */
-function reclaimDirectory(descriptor: number): void {
+function reclaimDirectory(descriptor: number, ownerUid: number): void {
   const uid = process.geteuid?.() ?? -1
-  if (fstatSync(descriptor).uid !== uid) fchownSync(descriptor, uid, -1)
+  if (ownerUid !== uid) fchownSync(descriptor, uid, -1)
   fchmodSync(descriptor, 0o700)
 }
 
@@ -99,8 +99,9 @@ export function* wiping(path: string): Generator<void, void, void> {
   const descriptor = openAnyway(path, OPEN_DIRECTORY, 0o700)
   try {
     const device = deviceAbove(path)
-    checkDevice(fstatSync(descriptor), device)
-    reclaimDirectory(descriptor)
+    const stats = fstatSync(descriptor)
+    checkDevice(stats, device)
+    reclaimDirectory(descriptor, stats.uid)
     const anchor = anchorOf(descriptor, path)
     for (const entry of readdirSync(anchor, { withFileTypes: true })) {
       const entryPath = `${anchor}/${entry.name}`
