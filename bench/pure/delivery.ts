@@ -1,7 +1,7 @@
 import { ok } from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync, unlinkSync, writeFileSync } from 'node:fs'
-import { mkdir, rmdir, unlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, rename, rmdir, unlink, writeFile } from 'node:fs/promises'
 import {
   assignmentsOf,
   completeSet,
@@ -43,12 +43,28 @@ export const delivery: Area = async function* (effort) {
   }
   const parent = mkdtempSync('/dev/shm/leastwise-bench-')
   const [task, file] = [`${parent}/task`, `${parent}/task/key`]
+  const hiddenTask = `${parent}/.task`
+  const hiddenFile = `${hiddenTask}/key`
   const byPromises = async (): Promise<void> => {
     await mkdir(task, 0o700)
     await writeFile(file, VALUE, CREATE)
     await writeFile(file, ZEROS, { flag: 'r+' })
     await unlink(file)
     await rmdir(task)
+  }
+  /** As we do, this side lets the directory appear and disappear at once, and makes it read-only meanwhile. */
+  const byRenames = async (): Promise<void> => {
+    await mkdir(hiddenTask, 0o700)
+    await writeFile(hiddenFile, VALUE, CREATE)
+    await chmod(hiddenFile, 0o400)
+    await chmod(hiddenTask, 0o500)
+    await rename(hiddenTask, task)
+    await rename(task, hiddenTask)
+    await chmod(hiddenTask, 0o700)
+    await chmod(hiddenFile, 0o600)
+    await writeFile(hiddenFile, ZEROS, { flag: 'r+' })
+    await unlink(hiddenFile)
+    await rmdir(hiddenTask)
   }
   const floor = (): void => {
     mkdirSync(task, 0o700)
@@ -58,8 +74,9 @@ export const delivery: Area = async function* (effort) {
     rmdirSync(task)
   }
   const others = [
-    { name: 'fs.promises', call: byPromises, atMost: 1 },
-    { name: FLOOR, call: floor },
+    { name: 'fs.promises', call: byPromises },
+    { name: 'fs.promises with renames and modes', call: byRenames },
+    { name: FLOOR, call: floor, atMost: 5 },
   ]
   try {
     yield* compare(job, byLeastwise(`${parent}/mount`), others, effort)

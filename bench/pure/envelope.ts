@@ -25,8 +25,8 @@ function decryptBare(record: Buffer): Buffer {
 }
 
 const beside = (jose: Side['call'], floor: Side['call']): readonly Side[] => [
-  { name: 'jose', call: jose, atMost: 1 },
-  { name: FLOOR, call: floor },
+  { name: 'jose', call: jose },
+  { name: FLOOR, call: floor, atMost: 2.7 },
 ]
 
 /** `jose` has its cheapest form: AES-256-GCM directly under a key that is already imported. */

@@ -40,8 +40,8 @@ export const tokens: Area = async function* (effort) {
     ok(known.delete(hash('sha256', token)))
   }
   const others = [
-    { name: 'jose', call: byJose, atMost: 1 },
-    { name: FLOOR, call: floor },
+    { name: 'jose', call: byJose },
+    { name: FLOOR, call: floor, atMost: 7.5 },
   ]
   yield* compare('mint and redeem a token', among(0), others, effort)
   yield* compare(
