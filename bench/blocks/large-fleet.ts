@@ -22,7 +22,7 @@ import { inBatches, stallOf } from './stalls.ts'
 const CONNECTIONS = 5000
 const TOKENS = 10_000
 const DAY_MS = 86_400_000
-/** The goals are a tenth and a fifth of the stalls of release 0.14.0, which were 1,600 and 1,300 ms. */
+/** The goals are the longest stalls of the event loop that each step may cause. */
 const ROTATION_GOAL_MS = 160
 const FORGETTING_GOAL_MS = 260
 
