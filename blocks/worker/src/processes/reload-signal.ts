@@ -30,6 +30,10 @@ function nameOf({ words: [first = '', second = ''] }: TaskProcess): string {
   return isInterpreter ? basename(second) : name
 }
 
+/** Scripts do not trap SIGXCPU, so a shell that catches it catches every signal. */
+export const catchesOnlyForTraps = (shell: TaskProcess): boolean =>
+  CATCHES_ONLY_FOR_TRAPS.test(nameOf(shell)) && !shell.handles('SIGXCPU')
+
 /** Whether a process may use a secret itself: it is a program, and not a launcher or a helper. */
 const usesSecrets = (process: TaskProcess): boolean =>
   process.kind === 'program' && !LAUNCHERS.has(nameOf(process)) && !HELPERS.has(nameOf(process))
@@ -54,10 +58,8 @@ function reloads(process: TaskProcess, signal: NodeJS.Signals): boolean {
 function isLastResort(process: TaskProcess, signal: NodeJS.Signals): boolean {
   if (process.kind !== 'shell' || !process.handles(signal)) return false
   const trap = trapOf(process, signal)
-  // The trap may be in another file. Scripts do not trap SIGXCPU, so a shell that catches it catches every signal.
-  return trap === null
-    ? CATCHES_ONLY_FOR_TRAPS.test(nameOf(process)) && !process.handles('SIGXCPU')
-    : trap === 'may-end'
+  // The trap may be in another file.
+  return trap === null ? catchesOnlyForTraps(process) : trap === 'may-end'
 }
 
 interface Audience {

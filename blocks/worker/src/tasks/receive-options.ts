@@ -54,7 +54,8 @@ export interface ReceiveSecretsOptions extends PlaceSecretsOptions {
   readonly onError?: (error: Error, taskId?: string) => void
   /**
    * The time that a released or stopped task has between SIGTERM and SIGKILL. The task keeps its files until then. The
-   * default is 10 seconds, or 0 with your own transport. An evicted worker kills its tasks at once.
+   * default is 10 seconds, or 0 with your own transport. A program of `task.start` may have its own. An evicted worker
+   * kills its tasks at once.
    */
   readonly stopGraceMs?: number
   /**
