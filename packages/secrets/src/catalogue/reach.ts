@@ -78,6 +78,10 @@ function readStoredNames(names: Reach['zones'] | string | Uint8Array): Reach['zo
 const isListed = (name: string | undefined, names: readonly string[]): boolean =>
   name !== undefined && names.includes(name)
 
+/** Whether a secret with this list of services is for a task of this service. Without a list, it is for each task. */
+export const allowsService = (services: Reach['services'], service: string | undefined): boolean =>
+  services === undefined || isListed(service, services)
+
 /**
  * Checks that the zone and service of a task are among those to which a secret is restricted.
  *
@@ -95,7 +99,7 @@ export function checkPlace(reach: Reach, { zone, service }: TaskPlace): void {
     )
   if (services === undefined) return
   checkNotPolluted('service')
-  if (!isListed(service, services))
+  if (!allowsService(services, service))
     throw new SecretsError(
       'SECRET_WRONG_SERVICE',
       `a secret of the task is only for the service ${services.join(' or ')}, and this task belongs to ${service ?? 'none'}; if the task is part of that service, name the service in the task`,
