@@ -1,14 +1,8 @@
 // An administrator's identity is open only during a call. That is too short for the work that a worker's identity does
-// in the background. So each call renews the certificate if that is due, and takes part in a root rotation.
+// in the background. So each call renews the certificate if that is due.
 
 import { X509Certificate } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type OpenIdentity, openIdentity } from 'leastwise/identity/node'
-import type { Call } from './http.ts'
-import type { Standing } from './routes.ts'
-
-const ROTATION_CHECKS = 40
-const ROTATION_PAUSE_MS = 250
 
 export async function openAdminIdentity(url: string, token: string | undefined): Promise<OpenIdentity> {
   try {
@@ -32,14 +26,4 @@ export async function renewIfDue(identity: OpenIdentity): Promise<void> {
   if (Date.now() < dueAt) return
   // The identity warns of a failure, and its certificate still works.
   await identity.renewNow().catch(() => null)
-}
-
-/** Learns the current roots. In a rotation, it keeps the identity open until that has confirmed the new root. */
-export async function followRoots(identity: OpenIdentity, call: Call): Promise<void> {
-  for (let checks = 0; checks < ROTATION_CHECKS; checks += 1) {
-    const { evictions, delaysRotation } = await call<Standing>('/standing')
-    await identity.updateEvictions(evictions)
-    if (!delaysRotation) return
-    await sleep(ROTATION_PAUSE_MS)
-  }
 }
