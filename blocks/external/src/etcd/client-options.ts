@@ -11,6 +11,7 @@ import {
   STRING_OR_BYTES,
   textRule,
 } from '@leastwise/base/arguments/rules.ts'
+import { pemForTls } from '@leastwise/mtls/tls/given-identity.ts'
 
 /** The key of the option of `etcdClient` that allows addresses that begin with `http:`. */
 export const allowClearText: unique symbol = Symbol.for('leastwise.allowClearText')
@@ -21,7 +22,7 @@ export interface EtcdClientOptions {
   readonly endpoints: readonly string[]
   /** The certificates and the key for TLS, as PEM. */
   readonly tls?: {
-    /** The root certificates that verify etcd's members. */
+    /** The certificates of the CAs that verify etcd's members. An intermediate CA needs no root. */
     readonly trustBundle: string
     /** The client's certificate, followed by its intermediate certificates. */
     readonly certificateChain: string
@@ -42,12 +43,16 @@ const CERTIFICATE_IN_PEM = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----/
 /** TLS allows no IP address as the name of a server. */
 const IP_ADDRESS = /^\d+(?:\.\d+){3}$|:/
 
+const notOneAddress = (): TypeError =>
+  new TypeError('etcdClient: each endpoint must be one address, such as https://10.0.0.5:2379')
+
 function originOf(endpoint: string, options: EtcdClientOptions): string {
   const url = URL.parse(endpoint)
-  if (url === null || url.host === '')
-    throw new TypeError('etcdClient: each endpoint must be one address, such as https://10.0.0.5:2379')
+  if (url === null || url.host === '') throw notOneAddress()
   if (url.protocol !== 'https:' && !(url.protocol === 'http:' && options[allowClearText] === true))
     throw new TypeError('etcdClient: an endpoint must begin with https')
+  // A password, a path or a second address would be dropped in silence.
+  if (url.href !== `${url.origin}/`) throw notOneAddress()
   if (url.protocol === 'https:' && options.tls === undefined)
     throw new TypeError('etcdClient: tls must be given, with trustBundle, certificateChain and privateKey')
   return url.origin
@@ -73,7 +78,7 @@ export function readClientOptions(given: EtcdClientOptions): EtcdClientOptions {
     privateKey: STRING_OR_BYTES,
     serverName: optional(textRule('a host name, and no IP address', (name) => !IP_ADDRESS.test(name))),
   })
-  if (!CERTIFICATE_IN_PEM.test(Buffer.from(tls.trustBundle).toString()))
+  if (!CERTIFICATE_IN_PEM.test(pemForTls(tls.trustBundle)))
     throw new TypeError(
       'etcdClient: tls.trustBundle has no certificate in PEM; give the text of the file, not its path',
     )

@@ -3,7 +3,11 @@ import { isIP, connect as openTcp, type Socket } from 'node:net'
 import { connect as openTls } from 'node:tls'
 import { type Client, createClient } from '@connectrpc/connect'
 import { createGrpcTransport } from '@connectrpc/connect-node'
+import { readKey } from '@leastwise/identity/node/given-key.ts'
+import { pemForTls } from '@leastwise/mtls/tls/given-identity.ts'
+import { hiddenKey } from '@leastwise/mtls/tls/hidden-key.ts'
 import { ClientSession } from '../connect/client-session.ts'
+import { connectionOf } from '../connect/private-fields.ts'
 import type { EtcdClientOptions } from './client-options.ts'
 import { EtcdLogError } from './errors.ts'
 import { KV, Lease, Watch } from './gen/etcdserverpb/rpc_pb.ts'
@@ -26,6 +30,8 @@ export interface Endpoint extends Disposable {
   }
   readonly watch: Client<typeof Watch>
   readonly lease: Client<typeof Lease>
+  /** Gives the next call a new connection. Calls that are under way end on the present one. */
+  readonly reconnect: () => void
 }
 
 /** Largest answer: some of the largest frames or records, or four chunks of a snapshot. */
@@ -73,12 +79,23 @@ function session({ tls, callTimeoutMs }: EtcdClientOptions, https: boolean): Sec
   return { ...secured, settings, createConnection: connectWithin(limitMs, secured) }
 }
 
+/** A key that cannot be read stays as it is. TLS then refuses it, and the first call throws `ETCD_UNTRUSTED`. */
+function keyForTls(privateKey: string): string | Buffer {
+  try {
+    return hiddenKey(readKey(privateKey).export({ format: 'pem', type: 'pkcs8' }))
+  } catch {
+    return privateKey
+  }
+}
+
 function secure(tls: NonNullable<EtcdClientOptions['tls']>): SecureClientSessionOptions {
   const { trustBundle, certificateChain, privateKey, serverName } = tls
   return {
-    ca: trustBundle,
-    cert: certificateChain,
-    key: privateKey,
+    ca: pemForTls(trustBundle),
+    cert: pemForTls(certificateChain),
+    key: keyForTls(privateKey),
+    // As in etcd's own clients, a trusted intermediate ends a chain. Its root would also admit each sibling.
+    allowPartialTrustChain: true,
     minVersion: 'TLSv1.2',
     // Said here, since NODE_TLS_REJECT_UNAUTHORIZED=0 in the environment would make another default.
     rejectUnauthorized: true,
@@ -105,6 +122,7 @@ export function openEndpoints(options: EtcdClientOptions): readonly Endpoint[] {
       },
       watch: createClient(Watch, transport),
       lease: createClient(Lease, transport),
+      reconnect: () => connectionOf(sessionManager)?.close(),
       [Symbol.dispose]: () => {
         sessionManager.abort(new EtcdLogError('ETCD_UNREACHABLE', 'this process closed the connection'))
       },

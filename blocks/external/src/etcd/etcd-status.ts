@@ -7,6 +7,7 @@ const COMPACTED = 'required revision has been compacted'
 // Said by this client's own limit, which comes with the same status as a full database.
 const TOO_LARGE_HERE = 'configured readMaxBytes'
 const NO_LEADER = 'etcdserver: no leader'
+const IS_LEARNER = 'rpc not supported for learner'
 const NO_USER = 'etcdserver: user name'
 /**
  * Another member or a later try may succeed, although the status of gRPC says otherwise. The member is busy, does not
@@ -113,6 +114,10 @@ export function statusError(error: unknown): EtcdLogError {
 /** Whether this result of {@link statusError} comes from a member that has no leader. */
 export const lacksLeader = (error: EtcdLogError | null): boolean =>
   error?.cause instanceof ConnectError && error.cause.rawMessage.includes(NO_LEADER)
+
+/** Whether this result of {@link statusError} comes from a member that answers, but serves no call for now. */
+export const cannotServe = (error: EtcdLogError): boolean =>
+  lacksLeader(error) || (error.cause instanceof ConnectError && error.cause.rawMessage.includes(IS_LEARNER))
 
 const LEASE_GONE = 'requested lease not found'
 

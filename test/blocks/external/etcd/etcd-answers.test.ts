@@ -17,7 +17,9 @@ const sending =
     stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': status })).end(body)
   }
 
-async function readFrom(respond: Respond) {
+const call = { signal: new AbortController().signal }
+
+async function connectTo(respond: Respond) {
   const server = createServer().on('stream', (stream: ServerHttp2Stream) => {
     stream.resume().on('end', () => respond(stream))
   })
@@ -28,8 +30,10 @@ async function readFrom(respond: Respond) {
     await client.close()
     server.close()
   })
-  return await client.range({ key: 'a' }, { signal: new AbortController().signal })
+  return client
 }
+
+const readFrom = async (respond: Respond) => await (await connectTo(respond)).range({ key: 'a' }, call)
 
 it('takes a whole message only with the status 0', async () => {
   expect(await readFrom(sending(MESSAGE, '0'))).toMatchObject({ revision: 7n })
@@ -43,4 +47,62 @@ it('refuses a message that is shorter than its prefix says', async () => {
 
 it('says that the connection was closed if a stream ends without a response', async () => {
   await expect(readFrom((stream) => stream.close())).rejects.toThrow('the connection to etcd was closed')
+})
+
+/** One address with several members behind it. The member of the first connection refuses each call but the first. */
+async function connectToBalancer(status: string, words: string) {
+  const sessions = new Set<unknown>()
+  const firstStream = Promise.withResolvers<ServerHttp2Stream>()
+  const client = await connectTo((stream) => {
+    const isFirstCall = sessions.size === 0
+    sessions.add(stream.session)
+    if (isFirstCall) firstStream.resolve(stream)
+    else if (sessions.size > 1) sending(MESSAGE, '0')(stream)
+    else stream.respond({ ':status': 200, 'grpc-status': status, 'grpc-message': words }, { endStream: true })
+  })
+  const read = async () => await client.range({ key: 'a' }, call)
+  const firstRead = read()
+  const stream = await firstStream.promise
+  const finishFirstRead = async () => {
+    sending(MESSAGE, '0')(stream)
+    return await firstRead
+  }
+  return { read, finishFirstRead, sessions }
+}
+
+it.each([
+  ['14', 'etcdserver: no leader'],
+  ['9', 'etcdserver: rpc not supported for learner'],
+])('connects once more after the status %s, "%s", and lets other calls end', async (status, words) => {
+  const { read, finishFirstRead, sessions } = await connectToBalancer(status, words)
+  await Promise.all(
+    [read(), read()].map(async (refused) => await expect(refused).rejects.toThrowCode('ETCD_UNREACHABLE')),
+  )
+  expect(await read()).toMatchObject({ revision: 7n })
+  expect(await finishFirstRead()).toMatchObject({ revision: 7n })
+  expect(sessions.size).toBe(2)
+})
+
+it('keeps its connection to a member that is only slow', async () => {
+  const { read, finishFirstRead, sessions } = await connectToBalancer('14', 'etcdserver: request timed out')
+  await expect(read()).rejects.toThrowCode('ETCD_UNREACHABLE')
+  await expect(read()).rejects.toThrowCode('ETCD_UNREACHABLE')
+  await finishFirstRead()
+  expect(sessions.size).toBe(1)
+})
+
+it.each([
+  'http://a:2379/,http://b:2379/',
+  'http://a:2379/ http://b:2379/',
+  'http://a:2379/etcd',
+  'http://user:password@a:2379',
+  'http://a:2379?timeout=5',
+  'http://a:2379#b',
+])('refuses the endpoint %s, of which it would drop a part', (endpoint) => {
+  const connect = () => etcdClient({ endpoints: [endpoint], [allowClearText]: true })
+  expect(connect).toThrow(new TypeError('etcdClient: each endpoint must be one address, such as https://10.0.0.5:2379'))
+})
+
+it.each(['http://a:2379/', 'HTTP://A:80', 'http://[::1]:2379'])('takes the endpoint %s', (endpoint) => {
+  expect(() => etcdClient({ endpoints: [endpoint], [allowClearText]: true })).not.toThrow()
 })
