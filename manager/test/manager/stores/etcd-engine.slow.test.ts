@@ -19,7 +19,7 @@ import { testCluster } from '../../raftlog-etcd/etcd-support.ts'
 
 /** One manager with its key file, on an etcd that can be told to refuse every change. */
 async function setting() {
-  const fault = { on: false }
+  const fault = { on: false, losesCompactions: false }
   const cluster = testCluster(
     (client): EtcdClient => ({
       ...client,
@@ -27,6 +27,9 @@ async function setting() {
         if (fault.on && request.success.some(({ kind }) => kind !== 'range'))
           throw new EtcdLogError('ETCD_REFUSED', 'etcd refused the request: a fault of this test')
         return await client.txn(request, options)
+      },
+      compact: async (revision, options) => {
+        if (!fault.losesCompactions) await client.compact(revision, options)
       },
     }),
   )
@@ -174,6 +177,31 @@ describe('removing a manager from the shared log', () => {
     await background.catch(() => undefined)
     await engine.close()
   })
+})
+
+it("a manager that starts compacts etcd's history of entries that another process has only deleted", async () => {
+  const { cluster, engine, store, stop, fault } = await setting()
+  const { signal } = stop
+  const client = cluster.etcd.connect()
+  const { revision } = await client.range({ key: '/' }, { signal })
+  const isInHistory = async (): Promise<boolean> =>
+    await client.range({ key: '/', revision }, { signal }).then(
+      () => true,
+      () => false,
+    )
+  fault.losesCompactions = true
+  await engine.erase({ snapshot: store.snapshot })
+  fault.losesCompactions = false
+  expect(await isInHistory()).toBe(true)
+
+  const background = engine.background(
+    { store, issuing: { issueAll: () => Promise.resolve() } as never, now: Date.now, announce: () => undefined },
+    { signal },
+  )
+  await until('the history is compacted', async () => !(await isInHistory()))
+  stop.abort()
+  await background.catch(() => undefined)
+  await engine.close()
 })
 
 describe('a manager whose disk is full', () => {
