@@ -14,7 +14,7 @@ import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { codeOf } from '@leastwise/raftlog/node/system-error.ts'
 import { isDiskFullError } from '@leastwise/storage/directory/data-directory.ts'
 import { listenIn } from './holder-socket.ts'
-import { describeThisProcess, type Holder, isAlive, isOfThisBoot, readHolder } from './lock-holder.ts'
+import { abandon, describeThisProcess, type Holder, isAlive, isOfThisBoot, readHolder } from './lock-holder.ts'
 
 // `npm run generate` copies the next comment into the description of the log format.
 
@@ -144,13 +144,20 @@ async function takeFromDeadHolder(
 
 /** Gives up the lock if this process has it, and closes the socket. */
 async function releaseLock({ description, closeSocket }: Contender, path: string, mode: ReleaseMode): Promise<void> {
-  const holder = await readHolder(path)
-  const isOwnLock = holder?.text === description
-  if (isOwnLock && mode === 'in-order') await unlink(path)
-  // In doubt, the file stays and must name a dead holder, so that the next one inherits the lock. A closed socket shows
-  // that. Without a socket, the file is emptied, because its process id would still show a running holder.
-  if (isOwnLock && mode === 'in-doubt' && closeSocket === null) await truncate(path)
-  await closeSocket?.()
+  try {
+    const holder = await readHolder(path)
+    const isOwnLock = holder?.text === description
+    if (isOwnLock && mode === 'in-order') await unlink(path)
+    // In doubt, the file stays and must name a dead holder, so that the next one inherits the lock. A closed socket
+    // shows that. Without a socket, the file is emptied, because its process id would still show a running holder.
+    if (isOwnLock && mode === 'in-doubt' && closeSocket === null) await truncate(path)
+  } catch (error) {
+    abandon(description)
+    throw error
+  } finally {
+    // If the disk fails and the file stays, the closed socket still frees the lock.
+    await closeSocket?.()
+  }
 }
 
 /** Cleans up after a failed attempt. `result` is undefined if the attempt has failed before it had one. */

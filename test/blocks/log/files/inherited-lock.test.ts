@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import fsPromises from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { basename, join } from 'node:path'
@@ -8,11 +8,11 @@ import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
 /** Makes a call of `node:fs/promises` fail for each file whose name matches. */
-function failFor(call: 'chmod' | 'unlink', fileName: RegExp): Disposable {
-  const original = fsPromises[call] as (...given: unknown[]) => Promise<void>
+function failFor(call: 'chmod' | 'open' | 'unlink', fileName: RegExp): Disposable {
+  const original = fsPromises[call] as (...given: unknown[]) => Promise<never>
   const spy = vi.spyOn(fsPromises, call).mockImplementation(async (...given: unknown[]) => {
     if (fileName.test(basename(String(given[0])))) throw Object.assign(new Error('the disk failed'), { code: 'EIO' })
-    await original(...given)
+    return await original(...given)
   })
   syncBuiltinESMExports()
   return {
@@ -48,6 +48,29 @@ describe.each([
     await nextLock.release()
     expect(nextLock.isInherited).toBe(true)
   })
+
+  it.each([
+    ['read', 'open', 'in-doubt'],
+    ['remove', 'unlink', 'in-order'],
+  ] as const)(
+    'a process that cannot %s its lock at the release inherits it',
+    requires('POSIX'),
+    async (_, call, mode) => {
+      using _sockets = hasSockets ? null : failFor('chmod', /\.sock$/)
+      const directory = tempDir()
+      const lock = await lockDirectory(directory)
+      {
+        using _disk = failFor(call, /^LOCK$/)
+        await expect(lock.release(mode)).rejects.toThrow('the disk failed')
+      }
+      expect(readdirSync(directory)).toEqual(['LOCK'])
+
+      const nextLock = await lockDirectory(directory)
+      await expect(lockDirectory(directory)).rejects.toThrowCode('LOG_BUSY')
+      await nextLock.release()
+      expect(nextLock.isInherited).toBe(true)
+    },
+  )
 
   it('a process that fails after it has taken a free lock leaves it free', requires('POSIX'), async () => {
     const directory = tempDir()
