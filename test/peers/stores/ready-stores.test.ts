@@ -370,15 +370,6 @@ describePeer('redisStore', needs('redis-server'), () => {
     expect(await openIoredis(url).call('keys', '*')).toEqual(['shop:block_records:a'])
   })
 
-  it("uses the promises of a client with the host's own legacyMode", async () => {
-    const legacy = {
-      options: { legacyMode: true },
-      sendCommand: () => undefined,
-      v4: await openRedis(createDatabase()),
-    }
-    await expect(checkStore(redisStore(legacy))).resolves.toBeUndefined()
-  })
-
   it('continues the stored sample, also if each command arrives twice', async () => {
     const client = openIoredis(createDatabase())
     for (const member of SAMPLE.redis.members) await client.call('zadd', SAMPLE.redis.key, member.split(' ')[0], member)

@@ -45,9 +45,6 @@ interface Client extends RedisHandle {
   /** Only a sentinel of `redis` has it. */
   readonly getMasterNode?: unknown
   readonly zRemRangeByScore?: (key: string, min: string, max: string) => unknown
-  /** With `legacyMode`, version 4 of `redis` has its promises in `v4`. */
-  readonly options?: { readonly legacyMode?: boolean }
-  readonly v4: Client
 }
 
 function runScript(client: Client, script: string, key: string, values: readonly string[]): unknown {
@@ -159,8 +156,7 @@ async function explainMisconf(client: Client, error: unknown): Promise<unknown> 
 }
 
 export function openRedisStore(handle: RedisHandle, prefix: string): ReadyStore {
-  const given = handle as Client
-  const client = given.options?.legacyMode === true ? given.v4 : given
+  const client = handle as Client
   const run = async (script: string, name: string, ...values: readonly string[]): Promise<unknown> =>
     await runOnPrimary(client, script, `${prefix}block_records:${name}`, values)
   return withServerChecks('redisStore', async () => await inspectRedis(client), {

@@ -106,10 +106,7 @@ describe('stored services', () => {
       get: () => 'ready' as const,
       abilitiesOf: () => parseAbilities(`worker engine-up volumes=db ${words}`),
     })
-    const [existing, missing] = [
-      reporting('copy-facts volumeIds=db:0123456789ab'),
-      reporting('copy-facts volumeIds=db:'),
-    ]
+    const [existing, missing] = [reporting('volumeIds=db:0123456789ab'), reporting('volumeIds=db:')]
     const lost = [existing, missing, reporting('')].map((presence) => isVolumeLost(state, presence, 'db', 'n1'))
     expect(lost).toEqual([false, true, false])
     const commands = buildUseVolumeCommands(state, existing, 'db', { nodeId: 'n1', slot: 1 })

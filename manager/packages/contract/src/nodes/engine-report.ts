@@ -24,8 +24,6 @@ export interface EngineReport {
 
 const ENGINE_UP_WORD = 'engine-up'
 const ENGINE_DOWN_WORD = 'engine-down'
-/** A manager of release 0.17 sends the label `leastwise.copy` only to a worker with this word. */
-const COPY_FACTS_WORD = 'copy-facts'
 /** The lists of a report, the most important first. */
 const LIST_NAMES = ['volumes', 'unhealthy', 'ports', 'takenPorts', 'neverHealthy', 'volumeIds'] as const
 /** The size of a label. A longer report loses its last words. */
@@ -35,7 +33,7 @@ const MAX_REPORT_CHARS = 4096
 export function formatEngineReport(report: EngineReport): string {
   const words = LIST_NAMES.flatMap((list) => (report[list] ?? []).map((item) => `${list}=${item}`).sort())
   let chars = 0
-  return [report.isDown ? ENGINE_DOWN_WORD : ENGINE_UP_WORD, COPY_FACTS_WORD, ...new Set(words)]
+  return [report.isDown ? ENGINE_DOWN_WORD : ENGINE_UP_WORD, ...new Set(words)]
     .filter((word) => (chars += word.length + 1) <= MAX_REPORT_CHARS)
     .join(' ')
 }
