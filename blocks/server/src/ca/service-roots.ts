@@ -57,7 +57,7 @@ export async function syncServiceRoots(log: CaLog, issuers: Issuers): Promise<Ca
   return await syncServiceRoots(log, issuers)
 }
 
-export const serviceBundleOf = ({ serviceRoots }: CaState): string =>
+export const serviceBundleOf = (serviceRoots: readonly ServiceRoot[]): string =>
   serviceRoots.map(({ certificate }) => certificate).join('')
 
 /** Appends the cross-signed roots to the certificate of a service: that of a running rotation, and then the bridges. */

@@ -18,7 +18,7 @@ import { emptyEvictionSet } from '../../../../blocks/membership/src/eviction/evi
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 import { closedAtEnd, wrong } from '../support.ts'
-import { grantId, joinNode, newStorage, openReplica, type Replica, requestService } from './support.ts'
+import { countCertificates, grantId, joinNode, newStorage, openReplica, type Replica, requestService } from './support.ts'
 
 /** Keeps a service of this replica for a worker whose roots the test sets. `changes` replaces fields of each answer. */
 async function keepService(replica: Replica, roots: string, changes: object = {}) {
@@ -34,6 +34,7 @@ async function keepService(replica: Replica, roots: string, changes: object = {}
   const renewals = createServiceRenewals(wrong({ ...parts, trustBundle: () => worker.roots }))
   renewals.keep(grant, {
     signal: closing.signal,
+    released: closing.signal,
     onFiles: async (files) => await Promise.resolve(void worker.bundles.push(files['service-ca.pem'])),
     report: (error) => void worker.errors.push(error),
   })
@@ -77,7 +78,11 @@ describe('the service roots of a worker', () => {
     worker.roots += replica.ca.nextRoot!
     renewals.followList(0)
     await until('the files with the next root', () => worker.bundles.length === 3)
-    expect(worker.bundles).toEqual([formerBundle, formerBundle, await replica.ca.serviceBundle()])
+    // Services need both roots until their peers have renewed. Software outside a task never gets the leaked one.
+    const outsideBundle = await replica.ca.serviceBundle()
+    const bothRoots = exposed ? formerBundle + outsideBundle : outsideBundle
+    expect(countCertificates(bothRoots)).toBe(2)
+    expect(worker.bundles).toEqual([formerBundle, formerBundle, bothRoots])
   })
 
   it('arrive when a worker that has missed a rotation learns of it', async () => {
