@@ -1,6 +1,17 @@
-// An eviction reaches a service although the tmpfs is full, or else the service refuses each peer.
+// Evictions, renewals and roots reach a service although the tmpfs is full, or else the service refuses each peer.
 import { once } from 'node:events'
-import { chmodSync, cpSync, readFileSync, rmSync, symlinkSync, watch, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  watch,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -26,7 +37,8 @@ describe('a service on a full tmpfs', requires('tmpfs'), () => {
     const disk = mountSmallDisk()
     chmodSync(disk.path, 0o755)
     const replica = await openReplica()
-    const [honest, stolen] = [await openWorker(replica, 'pay', undefined, disk.path), await openWorker(replica)]
+    const honest = await openWorker(replica, 'pay', undefined, { tmpfs: disk.path })
+    const stolen = await openWorker(replica)
     const task = await honest.start('billing')
     const billing = await serviceOf(task)
     const url = await serveAs(billing)
@@ -43,6 +55,45 @@ describe('a service on a full tmpfs', requires('tmpfs'), () => {
     const evictions = readFileSync(join(task.directory, 'service-evictions'), 'base64')
     child.stdin!.end('\n')
     expect(await text(child.stdout!)).toBe(evictions)
+  })
+
+  it('gets renewals and roots, and onChange names only those', requires('mount'), async () => {
+    const disk = mountSmallDisk()
+    chmodSync(disk.path, 0o755)
+    const replica = await openReplica()
+    const worker = await openWorker(replica, 'pay', undefined, { tmpfs: disk.path })
+    await replica.secrets.put('db', 'first')
+    const task = await worker.start('billing', { files: { password: 'db' } })
+    const formerKey = filesOf(task).key
+    const changedNames = new Set<string>()
+    task.onChange((names) => names.map((name) => changedNames.add(name)))
+
+    // The new password finds no room, so each whole update of the files fails.
+    disk.fill()
+    await replica.secrets.put('db', 'second')
+    await replica.ca.rotateRoot({ exposed: true })
+    const bundle = await replica.ca.serviceBundle()
+    await until('files with only the new root', () => filesOf(task).ca === bundle)
+    expect(filesOf(task).key).not.toBe(formerKey)
+    await expect.poll(() => changedNames).toEqual(new Set(['service.pem', 'service-ca.pem']))
+    expect(worker.errors).toContainEqual(expect.objectContaining({ code: 'MOUNT_FULL' }))
+
+    disk.free()
+    await replica.secrets.put('db', 'third')
+    await until('the change of the password', () => changedNames.has('password'))
+  })
+
+  it('keeps a file untouched that has the content already', async () => {
+    const directory = tempDir()
+    const path = join(directory, '..1', 'file')
+    mkdirSync(join(directory, '..1'))
+    symlinkSync('..1', join(directory, '..data'))
+    writeFileSync(path, 'old')
+    utimesSync(path, 0, 0)
+    await rewriteFile(join(directory, '..data'), 'file', Buffer.from('old'))
+    expect(statSync(path).mtimeMs).toBe(0)
+    await rewriteFile(join(directory, '..data'), 'file', Buffer.from('new'))
+    expect(readFileSync(path, 'utf8')).toBe('new')
   })
 
   it.each([

@@ -1,5 +1,6 @@
 // What a service, its worker and the CA refuse apart from a wrong or an evicted peer.
 import { readFileSync, writeFileSync } from 'node:fs'
+import type { RequestListener } from 'node:http'
 import { createServer } from 'node:https'
 import { join } from 'node:path'
 import { selfSignedRoot } from 'leastwise/identity'
@@ -11,7 +12,7 @@ import { openServerList } from '../../../../blocks/machine/src/requesting/server
 import { linkOf } from '../../../../blocks/server/src/ca/read-ca-link.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
-import { listen, newCsr, wrong } from '../support.ts'
+import { listen, newCsr, serve, wrong } from '../support.ts'
 import {
   call,
   filesOf,
@@ -43,6 +44,32 @@ describe('a service', requires('tmpfs'), () => {
     expect(await call(url, web.clientOptions(BILLING))).toBe('failed IDENTITY_EXPIRED')
   })
 
+  it('admits no caller from the first millisecond after the end of its certificate', async () => {
+    const worker = await openWorker(await openReplica())
+    const task = await worker.start('billing', { serviceLifetimeMs: 60_000 })
+    const billing = await serviceOf(task)
+    const web = { ...filesOf(await worker.start('web')), servername: 'billing' }
+    // This server has no check in the handshake, so only `peerOf` can refuse.
+    const plainUrl = await serveAs({ ...billing, serverOptions: () => ({ ...filesOf(task), requestCert: true }) })
+    const handle = vi.fn<RequestListener>((_request, response) => void response.end('served'))
+    const urlWithoutPeerOf = await listen(createServer(billing.serverOptions(), handle))
+    expect(await call(plainUrl, web)).toContain('"web"')
+
+    const now = vi.spyOn(Date, 'now').mockReturnValue(leafOf(task).validToDate.getTime() + 1)
+    onTestFinished(() => now.mockRestore())
+    expect(await call(plainUrl, web)).toBe('IDENTITY_EXPIRED')
+    expect(await call(urlWithoutPeerOf, web)).toMatch(/^failed /)
+    expect(handle).not.toHaveBeenCalled()
+  })
+
+  it('takes no gRPC call, and does not advise the server of the node', async () => {
+    const billing = await serviceOf(await (await openWorker(await openReplica())).start('billing'))
+    const refusal = new TypeError(
+      'service.peerOf: give a request of a node:https or node:http2 server, or a TLS socket; a service has no adapter for gRPC',
+    )
+    expect(() => billing.peerOf({ getAuthContext: () => ({}) })).toThrow(refusal)
+  })
+
   it('knows no peer on a server that asks for no certificate', async () => {
     const task = await (await openWorker(await openReplica())).start('billing')
     const billing = await serviceOf(task)
@@ -56,6 +83,26 @@ describe('a service', requires('tmpfs'), () => {
       new TypeError('service.dispatcher: give the module undici itself'),
     )
   })
+})
+
+it('a worker admits no caller from the first millisecond after the end of its certificate', async () => {
+  const replica = await openReplica()
+  const [worker, caller] = [await joinNode(replica), await joinNode(replica)]
+  await worker.updateEvictions(await replica.ca.evictions())
+  const { cert, key } = caller.tls()
+  const careless = { cert, key, rejectUnauthorized: false }
+  const peerOf = vi.fn(worker.peerOf)
+  const anonymousUrl = await serve(worker, (request) => peerOf(request).nodeId)
+  const handle = vi.fn<RequestListener>((_request, response) => void response.end('served'))
+  const urlWithoutPeerOf = await listen(createServer(worker.serverOptions(), handle))
+  expect(await call(anonymousUrl, careless)).toBe(caller.nodeId)
+  const [request] = peerOf.mock.lastCall!
+
+  const now = vi.spyOn(Date, 'now').mockReturnValue(worker.expiresAt + 1)
+  onTestFinished(() => now.mockRestore())
+  expect(() => worker.peerOf(request)).toThrowCode('IDENTITY_EXPIRED')
+  expect(await call(urlWithoutPeerOf, careless)).toMatch(/^failed /)
+  expect(handle).not.toHaveBeenCalled()
 })
 
 it('a worker refuses an answer that has service roots, but no certificate', async () => {

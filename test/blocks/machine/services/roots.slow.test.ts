@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto'
 import { createServer } from 'node:https'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseCertificate, selfSignedRoot } from 'leastwise/identity'
+import { parseCertificate, parseCertificateChain, selfSignedRoot } from 'leastwise/identity'
 import { createNodeKey, generateUnlockKey, openCa, systemPorts } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { manualClock } from '../../../support/manual-clock.ts'
@@ -110,6 +110,50 @@ describe('ca.serviceBundle', () => {
     expect(bundle).not.toBe(firstBundle)
     expect(countCertificates(bundle)).toBe(1)
     expect(parseCertificate(bundle).publicKey).toEqual(parseCertificate(ca.trustBundle).publicKey)
+  })
+})
+
+describe('ca.serviceBundle during a rotation', () => {
+  it.each([false, true])('has the old root unless it has leaked, with exposed %s', async (exposed) => {
+    const replica = await openReplica()
+    const oldBundle = await replica.ca.serviceBundle()
+    // This node never confirms, so the rotation goes on.
+    await (await joinNode(replica)).close()
+    await replica.ca.rotateRoot({ exposed })
+    const roots = parseCertificateChain(await replica.ca.serviceBundle())
+    const expectedRoots = [...(exposed ? [] : [oldBundle]), replica.ca.nextRoot!].map((pem) => parseCertificate(pem))
+    expect(roots.map(({ publicKey }) => publicKey)).toEqual(expectedRoots.map(({ publicKey }) => publicKey))
+  })
+})
+
+describe('a service that cannot renew after the rotation of a leaked root', requires('tmpfs'), () => {
+  it.each([
+    ['fails', async () => await Promise.reject(new Error('the key service is down'))],
+    ['hangs', async () => await Promise.withResolvers().promise],
+  ])('drops that root with its worker, if the signer %s', async (_fault, before) => {
+    const key = createNodeKey()
+    const replica = await openReplica(newStorage(), { key, root: (await selfSignedRoot(key, systemPorts)).pem })
+    const worker = await openWorker(replica)
+    const task = await worker.start('billing')
+    const url = await serveAs(await serviceOf(task))
+    const oldFiles = { ...filesOf(await worker.start('web')), servername: 'billing', rejectUnauthorized: false }
+    const isCut = await openStream(url, oldFiles)
+    const changedNames: string[] = []
+    task.onChange((names) => changedNames.push(...names))
+    const next = keyService()
+    next.hooks.before = before
+
+    await replica.ca.rotateRoot({ key: next.key, exposed: true })
+    await until('the end of the rotation', async () => {
+      await replica.ca.finishRotation().catch(() => undefined)
+      return replica.ca.nextRoot === null
+    })
+    // Neither the timeout of the request nor a grace for open requests may pass first.
+    await expect.poll(isCut, { timeout: 25_000 }).toBe(true)
+    expect(await call(url, oldFiles)).toMatch(FAILED)
+    // nginx loads no file without a certificate.
+    expect(new X509Certificate(filesOf(task).ca).raw).toEqual(leafOf(task).raw)
+    await expect.poll(() => changedNames).toEqual(['service-ca.pem'])
   })
 })
 

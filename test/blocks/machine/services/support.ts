@@ -50,19 +50,27 @@ export async function joinNode(replica: Replica, zone: string | null = 'pay', ho
 }
 export type Node = Awaited<ReturnType<typeof joinNode>>
 
-export async function openWorker(replica: Replica, zone?: string | null, home?: Home, tmpfs?: string) {
+interface WorkerSettings {
+  readonly tmpfs?: string
+  /** With this, a task that is told to stop goes on for so long, unless the test ends before. */
+  readonly stopGraceMs?: number
+}
+
+export async function openWorker(replica: Replica, zone?: string | null, home?: Home, settings: WorkerSettings = {}) {
   const identity = await joinNode(replica, zone, home)
   const tasks = new Map<string, StartingTask>()
   const errors: unknown[] = []
   const stop = new AbortController()
+  const testEnd = new AbortController()
   const run = async (task: StartingTask): Promise<unknown> => {
     tasks.set(task.taskId, task)
-    return await once(task.signal, 'abort')
+    return await once(settings.stopGraceMs === undefined ? task.signal : testEnd.signal, 'abort')
   }
   const onError = (error: unknown): void => void errors.push(error)
-  const stopped = receiveSecrets({ identity, run, signal: stop.signal, onError, ...(tmpfs !== undefined && { tmpfs }) })
+  const stopped = receiveSecrets({ identity, run, signal: stop.signal, onError, ...settings })
   onTestFinished(async () => {
     stop.abort()
+    testEnd.abort()
     await stopped
   })
   /** Grants a task, by default with its service as its id, and waits for its start. */
@@ -71,7 +79,7 @@ export async function openWorker(replica: Replica, zone?: string | null, home?: 
     await replica.secrets.grant(grant)
     return await until(`the task ${grant.taskId}`, () => tasks.get(grant.taskId) ?? null)
   }
-  return { identity, nodeId: identity.nodeId, tasks, errors, start }
+  return { identity, nodeId: identity.nodeId, tasks, errors, start, stop: () => stop.abort() }
 }
 
 type Task = Pick<StartingTask, 'directory'>

@@ -10,7 +10,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { requires } from '../../../support/probes.ts'
 import { until } from '../../../support/until.ts'
 import { wrong } from '../support.ts'
-import { joinNode, keyService, newStorage, openReplica, openWorker } from './support.ts'
+import { filesOf, joinNode, keyService, newStorage, openReplica, openWorker } from './support.ts'
 
 describe('a task with a service', requires('tmpfs'), () => {
   it('begins when its files exist, and holds up no other task', async () => {
@@ -42,6 +42,25 @@ describe('a task with a service', requires('tmpfs'), () => {
     const receivedAt = await until('the receipt', () => timeOf('secrets-received'))
     // A poll without the receipt would wait for ten seconds.
     expect(receivedAt - timeOf('service-certificate-issued')!).toBeLessThan(8000)
+  })
+
+  it('gets evictions while it stops after its release, and asks for no certificate', async () => {
+    const replica = await openReplica()
+    const worker = await openWorker(replica, 'pay', undefined, { stopGraceMs: 300_000 })
+    const stranger = await joinNode(replica)
+    const task = await worker.start('web')
+    const formerFiles = filesOf(task)
+    const readEvictions = () => readFileSync(join(task.directory, 'service-evictions'), 'hex')
+    const formerEvictions = readEvictions()
+    await replica.secrets.release('web')
+    await until('the signal of the task', () => task.signal.aborted)
+
+    // A renewal of the node renews each service that is still granted.
+    await worker.identity.renewNow()
+    await replica.ca.evict(stranger.nodeId)
+    await until('the eviction', () => readEvictions() !== formerEvictions)
+    expect(filesOf(task)).toEqual(formerFiles)
+    expect(worker.errors).toEqual([])
   })
 
   it('never starts over an own transport, and onError says why', async () => {

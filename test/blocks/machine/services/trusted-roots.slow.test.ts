@@ -18,7 +18,15 @@ import { emptyEvictionSet } from '../../../../blocks/membership/src/eviction/evi
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 import { closedAtEnd, wrong } from '../support.ts'
-import { countCertificates, grantId, joinNode, newStorage, openReplica, type Replica, requestService } from './support.ts'
+import {
+  countCertificates,
+  grantId,
+  joinNode,
+  newStorage,
+  openReplica,
+  type Replica,
+  requestService,
+} from './support.ts'
 
 /** Keeps a service of this replica for a worker whose roots the test sets. `changes` replaces fields of each answer. */
 async function keepService(replica: Replica, roots: string, changes: object = {}) {
