@@ -108,6 +108,28 @@ decision('secrets.put keeps a secret from other zones', {
   accepts: { 'options: omitted, undefined, misspelt': 'optional', 'options.zones: omitted': 'optional' },
 })
 
+decision('secrets.put keeps a secret from other services', {
+  bad: { options: { services: ['web-pay'] } },
+  good: { options: { services: ['web'] } },
+  run: async ({ options }) => {
+    const name = newId()
+    await secrets.put(name, 'value', options)
+    await secrets.grant({ taskId: name, nodeId: member.nodeId, files: { db: name }, service: 'web' })
+  },
+  nested: ['options'],
+  accepts: { 'options: omitted, undefined, misspelt': 'optional', 'options.services: omitted': 'optional' },
+})
+
+decision('secrets.setServices keeps a secret from other services', {
+  bad: { services: ['web-pay'] },
+  good: { services: ['web'] },
+  run: async ({ services }) => {
+    const name = newId()
+    await Promise.all([secrets.put(name, 'value'), secrets.setServices(name, services)])
+    await secrets.grant({ taskId: name, nodeId: member.nodeId, files: { db: name }, service: 'web' })
+  },
+})
+
 type Open = (options: {
   store: ReturnType<typeof memoryStore>
   unlockKey: string

@@ -36,6 +36,10 @@ entry(
     })
     await block.put('db', data, { zones: ['pay'] })
     await block.setZones('db', ['web'])
+    await block.put('card', data, { services: ['billing'] })
+    await block.setServices('card', ['billing', 'web'])
+    await fails(async () => await block.setServices('card', [String(unlockKey)]))
+    await fails(async () => await block.read(peer, 'card'))
     await together(async (taskId) => await block.grant({ taskId, nodeId: peer.nodeId, files: { pin: 'db' } }))
     await block.release('bob')
     await fails(async () => await block.remove('db'))
@@ -77,9 +81,11 @@ entry('a worker', async ({ secrets, watch, fails }) => {
     const start = watch(given, 'task.start')
     isPlaced = hasSecret(directory)
     await fails(async () => await start('true', [], { cwd: String(unlockKey) }))
+    await fails(async () => await start('true', [], { stopSignal: String(unlockKey) as never }))
+    const stopOptions = { stopSignal: 'SIGQUIT', stopGraceMs: 100 } as const
     // Not each machine can isolate a program.
-    await start('true', ['x'], { env: { A: 'b' }, stdio: ['ignore', 'ignore', 'ignore'] }).catch((error: unknown) =>
-      expect(error).toMatchObject({ code: 'ISOLATION_UNAVAILABLE' }),
+    await start('true', ['x'], { env: { A: 'b' }, stdio: ['ignore', 'ignore', 'ignore'], ...stopOptions }).catch(
+      (error: unknown) => expect(error).toMatchObject({ code: 'ISOLATION_UNAVAILABLE' }),
     )
   }
   const user = Object.assign(Object.create({ save: () => undefined }) as object, owner)

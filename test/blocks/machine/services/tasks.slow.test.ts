@@ -33,6 +33,14 @@ describe('a task with a service', requires('tmpfs'), () => {
     ])
   })
 
+  it('has its name in task.service, which is undefined for another task', async () => {
+    const replica = await openReplica()
+    const worker = await openWorker(replica)
+    expect(await worker.start('web', { taskId: 'shop-1' })).toMatchObject({ taskId: 'shop-1', service: 'web' })
+    await replica.secrets.grant({ taskId: 'plain', nodeId: worker.nodeId, files: {} })
+    expect(await until('the other task', () => worker.tasks.get('plain') ?? null)).toHaveProperty('service', undefined)
+  })
+
   it('has its receipt in the next poll', async () => {
     const replica = await openReplica()
     const worker = await openWorker(replica)
