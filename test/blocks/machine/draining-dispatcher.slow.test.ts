@@ -7,7 +7,7 @@ import { memoryStore, openIdentity } from 'leastwise/identity/node'
 import * as undici from 'undici'
 import { expect, it } from 'vitest'
 import { listenForTest } from '../../support/forward-proxy.ts'
-import { closedAtEnd, listen, machineOptions, memoryCa } from './support.ts'
+import { closedAtEnd, machineOptions, memoryCa } from './support.ts'
 
 const ONE_WAY_MS = 30
 
@@ -17,10 +17,10 @@ function forwardLate(from: Socket, to: Socket): void {
   from.on('error', () => undefined)
 }
 
-/** Returns a URL of the same server, on whose route several requests are always in transit. */
-async function behindSlowLink(url: string): Promise<string> {
+/** Returns a URL for the server at this address, on whose route several requests are always in transit. */
+async function behindSlowLink(address: string): Promise<string> {
   const relay = createServer({ noDelay: true }, (near) => {
-    const far = connect({ host: '127.0.0.1', port: Number(new URL(url).port), noDelay: true })
+    const far = connect({ host: '127.0.0.1', port: Number(new URL(`https://${address}`).port), noDelay: true })
     forwardLate(near, far)
     forwardLate(far, near)
   })
@@ -37,7 +37,7 @@ it('a dispatcher with allowH2 loses no request with a body when its server renew
       () => undefined,
     )
   })
-  const url = await behindSlowLink(await listen(http2Server))
+  const url = await behindSlowLink(await listenForTest(http2Server))
   const dispatcher = client.dispatcher(undici, { role: 'manager' }, { allowH2: true })
   const post = async (): Promise<string> =>
     await undici.fetch(url, { dispatcher, method: 'POST', body: 'sent' }).then(
