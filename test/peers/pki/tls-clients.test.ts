@@ -4,11 +4,13 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
+import { createServer } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { findKey } from '../../support/find-key.ts'
+import { listenForTest } from '../../support/forward-proxy.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { COMMANDS, environmentIn, RUNTIME_PACKAGES, type Runtime } from '../support/runtimes.ts'
 import { type ServerCredentials, startTlsServers, type TlsServers } from '../support/tls-servers.ts'
@@ -90,6 +92,21 @@ describePeer("the clients of a node's identity", lacks, () => {
       it('refuse a copy of the options with other roots on an open socket', async () => {
         expect(await host.run('startTlsWithAddedRoots')).toContain('identity.tls: ca was set on a copy')
       })
+
+    it.each([
+      ['TLSv1.3', 'connected', 1],
+      ['TLSv1.2', 'the server has chosen TLSv1.2', 0],
+    ] as const)('obey an added minVersion at a server with %s', async (maxVersion, result, requestCount) => {
+      const credentials = await host.run<ServerCredentials>('issueHostCertificate')
+      const requests: unknown[] = []
+      const server = createServer({ ...credentials, maxVersion }, (request, response) => {
+        requests.push(request)
+        response.end()
+      })
+      const message = await host.run('connectWithAddedVersion', `https://${await listenForTest(server)}`)
+      expect(message).toContain(runtime === 'Bun' ? 'minVersion was set on a copy' : result)
+      expect(requests).toHaveLength(runtime === 'Bun' ? 0 : requestCount)
+    })
 
     it('hand out no object whose log has a private key', async () => {
       const { names, keys } = await host.run<{ names: string[]; keys: string[] }>('listObjects')

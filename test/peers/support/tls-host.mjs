@@ -142,6 +142,13 @@ const STEPS = {
       (error) => error.message,
     )
   },
+  async connectWithAddedVersion(url) {
+    const agent = new Agent({ ...tlsOf(manager)(), minVersion: 'TLSv1.3' })
+    return await once(get(url, { agent }), 'response').then(
+      () => 'connected',
+      (error) => error.message,
+    )
+  },
   listObjects() {
     const { worker, handedOut } = state
     const identity = { privateKey: worker.tls().key, certificateChain: worker.certificate, trustBundle: ca.trustBundle }
