@@ -52,6 +52,22 @@ install_conda_peers() {
 
 install_older_mongodb() { install_from_conda mongodb-8.0 mongodb=8.0; }
 
+# Debian 13 has etcd 3.5. Its packages come from the machine's own mirror, and are only unpacked.
+install_newer_etcd() (
+  mkdir -p "$work/etcd-3.5/lists/partial" && cd "$work/etcd-3.5" || exit
+  # shellcheck disable=SC2016
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p) || true
+  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >sources.list
+  apt=(apt-get -q -o Acquire::Retries=3 -o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=-)
+  apt+=(-o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD")
+  if [ -n "$mirror" ] && "${apt[@]}" update && "${apt[@]}" download etcd-server etcd-client; then
+    for package in *.deb; do dpkg-deb --extract "$package" . || exit; done
+    echo "peers: $(usr/bin/etcd --version | sed -n 1p)"
+  else
+    echo 'peers: etcd 3.5 cannot be had without a mirror of Debian, its tests are skipped'
+  fi
+)
+
 # The one native addon of the tests (PKCS#11); scripts of packages are off otherwise.
 build_addons() {
   if npm rebuild pkcs11js --ignore-scripts=false; then

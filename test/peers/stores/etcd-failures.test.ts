@@ -1,6 +1,7 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, connect, createServer } from 'node:net'
+import { pipeline } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
 import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
@@ -67,6 +68,39 @@ describePeer('the blocks on three members of etcd', LACK_FOR_ETCD, () => {
     await etcd.ready()
     await secrets.put('after', 'value')
     expect(await names()).toEqual(['after', 'before'])
+  })
+
+  it('leave a member that is cut off, behind one balanced address', async () => {
+    const etcd = await start()
+    const [firstPort, secondPort] = etcd.optionsOf().endpoints.map((endpoint) => Number(new URL(endpoint).port))
+    let healthyPort = firstPort!
+    const balancer = createServer((socket) => {
+      pipeline(socket, connect(healthyPort, '127.0.0.1'), socket, () => undefined)
+    })
+    onTestFinished(() => void balancer.close())
+    await once(balancer.listen(0, '127.0.0.1'), 'listening')
+    const endpoints = [`https://127.0.0.1:${(balancer.address() as AddressInfo).port}`]
+    const { secrets, names } = await openServer(etcd.connect([], { endpoints }))
+
+    etcd.isolate(0)
+    healthyPort = secondPort!
+    await expect.poll(async () => await secrets.put('after', 'value'), { timeout: 40_000 }).toBeDefined()
+    expect(await names()).toEqual(['after'])
+  })
+
+  it('leave no record of the previous key in the history, if a server ends before its compaction', async () => {
+    const client = (await start()).connect()
+    const call = { signal: new AbortController().signal }
+    const allRecords = { key: '/leastwise-blocks/', end: '/leastwise-blocks0' }
+    await (await openCa({ store: etcdStore(client), unlockKey })).close()
+    const { revision } = await client.range(allRecords, call)
+
+    const pair = [generateUnlockKey(), unlockKey]
+    const withoutCompaction = { ...client, compact: async () => await Promise.resolve() }
+    await (await openCa({ store: etcdStore(withoutCompaction), unlockKey: pair })).close()
+    expect((await client.range({ ...allRecords, revision }, call)).kvs).not.toEqual([])
+    await (await openCa({ store: etcdStore(client), unlockKey: pair })).close()
+    await expect(client.range({ ...allRecords, revision }, call)).rejects.toThrowCode('ETCD_COMPACTED')
   })
 
   it('name a full etcd, deliver from it after a restart, and go on when it has room', async () => {

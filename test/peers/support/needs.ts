@@ -79,6 +79,9 @@ const packageOf = (name: Program): string =>
   name in PACKAGES ? `Debian package ${PACKAGES[name as keyof typeof PACKAGES]}` : 'on conda-forge'
 
 function filesOf(name: Program): readonly string[] {
+  // A folder with another release of etcd.
+  const etcdPrograms = process.env['ETCD_PROGRAMS']
+  if (etcdPrograms !== undefined && name.startsWith('etcd')) return [join(etcdPrograms, name)]
   if (!(name in PACKAGES)) return (process.env['PATH'] ?? '').split(delimiter).map((path) => join(path, name))
   const listed = spawnSync('dpkg', ['-L', PACKAGES[name as keyof typeof PACKAGES]], { encoding: 'utf8' })
   return listed.error === undefined ? listed.stdout.split('\n') : []
