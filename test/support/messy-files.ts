@@ -3,6 +3,7 @@ const TEXTS: Readonly<Record<string, (text: string) => string>> = {
   CRLF: (text) => text.replaceAll('\n', '\r\n'),
   CR: (text) => text.replaceAll('\n', '\r'),
   'no final line end': (text) => text.trimEnd(),
+  'no line end between two blocks': (text) => text.replaceAll('-----\n-----', '----------'),
   'indentation and trailing spaces': (text) => text.replaceAll(/^.+$/gm, '\t  $& '),
   'no-break spaces': (text) => text.replaceAll(/^.+$/gm, '\u00a0$&'),
   'empty lines': (text) => `\n${text.replaceAll('\n', '\n\n')}`,

@@ -13,7 +13,7 @@ import { allowShortLifetime } from '@leastwise/identity/issuing/grant.ts'
 import { issueCertificate } from '@leastwise/identity/issuing/issue.ts'
 import { SERIAL_BYTES } from '@leastwise/identity/issuing/new-certificate.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { parseCsr } from '@leastwise/identity/request/csr.ts'
+import { parseCsr } from '@leastwise/identity/parsing/parse.ts'
 import { type BatchRequest, type BatchResult, type Share, serialsOf } from './batch.ts'
 import { type IssueChunk, type IssueItem, type IssueOutcome, type IssueOutcomes, refusalOf } from './issue-message.ts'
 

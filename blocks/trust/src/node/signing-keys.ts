@@ -4,6 +4,7 @@ import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
 import { join } from 'node:path'
 import { verifyingSigner } from '@leastwise/identity/issuing/signer-check.ts'
 import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '@leastwise/identity/node/signer.ts'
+import { firstPemBlock } from '@leastwise/identity/pem/pem-file.ts'
 import type { KeyWrapper, Signer } from '@leastwise/identity/ports.ts'
 import { openKeyFile } from '@leastwise/mtls/key-file/key-file.ts'
 import { TrustError } from '../errors.ts'
@@ -52,12 +53,10 @@ function listedKey(key: KeyObject): OwnKey {
  * @throws {@link TrustError} `KEY_INVALID`
  */
 export function readPublicKey(pem: string): ListedKey {
-  // Otherwise the platform would take a private key, too.
-  const isPublic = pem.trimStart().startsWith('-----BEGIN PUBLIC KEY-----')
   let key: KeyObject
   try {
-    if (!isPublic) throw new TypeError('no public key')
-    key = createPublicKey(pem)
+    // Without the label, the platform would take a private key too.
+    key = createPublicKey(firstPemBlock(/^PUBLIC KEY$/, pem) ?? '')
   } catch {
     throw new TrustError('KEY_INVALID', 'this is no public key in PEM; give the one that its owner was shown')
   }

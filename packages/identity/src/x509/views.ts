@@ -1,5 +1,6 @@
 import { checkShape } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
+import { firstPemBlock } from '../pem/pem-file.ts'
 import type { Csr } from '../request/csr.ts'
 import { Pkcs10CertificateRequest, X509Certificate, X509Crl } from './door.ts'
 
@@ -9,7 +10,8 @@ import { Pkcs10CertificateRequest, X509Certificate, X509Crl } from './door.ts'
  * @param certificate - A parsed certificate, or PEM such as the result of `ca.sign`. Of a chain, the first is taken.
  */
 export function toX509Certificate(certificate: Certificate | string): X509Certificate {
-  if (typeof certificate === 'string') return new X509Certificate(certificate)
+  if (typeof certificate === 'string')
+    return new X509Certificate(firstPemBlock(/^CERTIFICATE$/, certificate) ?? certificate)
   checkShape('toX509Certificate: certificate', certificate, 'der', 'PEM text, or a result of parseCertificate')
   return new X509Certificate(certificate.der)
 }
@@ -17,7 +19,7 @@ export function toX509Certificate(certificate: Certificate | string): X509Certif
 /** Returns the result of `ca.crl()` as an object of `@peculiar/x509`. */
 export const toX509Crl = (crl: string): X509Crl =>
   // By default, the library refuses a list of a few thousand entries.
-  new X509Crl(crl, { berOptions: { maxNodes: Math.max(crl.length, 10_000) } })
+  new X509Crl(firstPemBlock(/^X509 CRL$/, crl) ?? crl, { berOptions: { maxNodes: Math.max(crl.length, 10_000) } })
 
 /**
  * Returns a CSR as an object of `@peculiar/x509`.

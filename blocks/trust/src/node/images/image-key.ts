@@ -1,6 +1,7 @@
 // Reads the public keys that a policy lists as signers of container images, and refuses weak ones.
 
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
+import { firstPemBlock } from '@leastwise/identity/pem/pem-file.ts'
 import { TrustError } from '../../errors.ts'
 
 /** A public key that the policy lists as a signer of images. */
@@ -12,14 +13,6 @@ export interface ImageKey {
 
 const MIN_RSA_BITS = 2048
 
-/** `docker trust` and Notary write headers such as `role: NAME` into a PEM file, which OpenSSL does not read. */
-const withoutPemHeaders = (pem: string): string =>
-  pem
-    .split(/[\r\n]/)
-    .map((line) => line.trim())
-    .filter((line) => line !== '' && !line.includes(':'))
-    .join('\n')
-
 /**
  * Parses a public key or certificate of the policy. Returns `null` for a certificate that is not valid at `now`.
  *
@@ -28,12 +21,11 @@ const withoutPemHeaders = (pem: string): string =>
 export function openImageKey(pem: string, now: number): ImageKey | null {
   let key: KeyObject
   try {
-    const text = withoutPemHeaders(pem)
-    const isCertificate = pem.includes('-----BEGIN CERTIFICATE-----')
-    const certificate = isCertificate ? new X509Certificate(text) : null
+    const certificatePem = firstPemBlock(/^CERTIFICATE$/, pem)
+    const certificate = certificatePem === null ? null : new X509Certificate(certificatePem)
     if (certificate !== null && !(Date.parse(certificate.validFrom) <= now && now < Date.parse(certificate.validTo)))
       return null
-    key = certificate?.publicKey ?? createPublicKey(text)
+    key = certificate?.publicKey ?? createPublicKey(firstPemBlock(/^(?:RSA )?PUBLIC KEY$/, pem) ?? '')
   } catch (error) {
     throw new TrustError('KEY_INVALID', 'the policy names a signer of images whose PEM cannot be read', {
       cause: error,
