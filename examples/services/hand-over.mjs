@@ -11,15 +11,19 @@ function readFiles({ directory }) {
 /** Keeps a copy of the task's files at `link`, until the task ends. */
 export async function handOver(task, { link, reload, ...placement }) {
   let isReloadDue = true
-  task.onChange(() => (isReloadDue = true))
+  let change = Promise.withResolvers()
+  task.onChange(() => {
+    isReloadDue = true
+    change.resolve()
+  })
   await using copy = await placeSecrets(readFiles(task), placement)
   fs.rmSync(link, { force: true })
   fs.symlinkSync(copy.directory, link)
 
-  // This polls, because `onChange` never hears of evictions.
   while (!task.signal.aborted) {
     const mustReload = isReloadDue
     isReloadDue = false
+    change = Promise.withResolvers()
     try {
       await copy.update(readFiles(task)) // An unchanged copy is not written.
       if (mustReload) await reload()
@@ -27,8 +31,10 @@ export async function handOver(task, { link, reload, ...placement }) {
       isReloadDue ||= mustReload
       console.error(`${task.taskId}: ${error.message}`)
     }
-    await sleep(1000)
+    // `onChange` never hears of evictions, so look again each second.
+    await Promise.race([change.promise, sleep(1000)])
   }
   // A later task may have taken the link.
-  if (fs.readlinkSync(link) === copy.directory) fs.rmSync(link)
+  const isOwn = fs.existsSync(link) && fs.readlinkSync(link) === copy.directory
+  if (isOwn) fs.rmSync(link)
 }

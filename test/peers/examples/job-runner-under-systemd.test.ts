@@ -1,25 +1,16 @@
 // The job runner's worker under a real systemd, with the unit of docs/operations/deploy.md.
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { blocks } from '../../docs/blocks.ts'
 import type { PageShell } from '../../docs/page-shell.ts'
 import { runCommand } from '../../docs/run-page.ts'
-import { until } from '../../support/until.ts'
+import { createCgroup, lacksCgroup, removeCgroup } from '../support/cgroup.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { openPageMachine } from '../support/page-machine.ts'
 import { readPage } from '../support/user-project.ts'
 
 const UNIT = blocks(readPage('operations/deploy.md')).find(({ text }) => text.includes('DynamicUser'))!.text
 
-/** Returns the directory of this process in the writable hierarchy of cgroup v2, if there is one. */
-function findOwnCgroup(): string | undefined {
-  const hierarchy = /^\S+ (\S+) cgroup2 rw/m.exec(readFileSync('/proc/self/mounts', 'utf8'))?.[1]
-  const own = /^0::(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1]
-  return hierarchy === undefined || own === undefined ? undefined : hierarchy + own
-}
-
-const lacking = needs('root', 'unshare', 'ip', 'systemctl') ?? (findOwnCgroup() === undefined ? 'no cgroup v2' : null)
+const lacking = needs('root', 'unshare', 'ip', 'systemctl') ?? lacksCgroup()
 
 describePeer("the manual's unit", lacking, () => {
   let shell: PageShell
@@ -30,7 +21,7 @@ describePeer("the manual's unit", lacking, () => {
     await run(`node admin.ts output "$(node admin.ts submit ci '${command}')" || true`)
 
   beforeAll(async () => {
-    cgroup = mkdtempSync(`${findOwnCgroup()}/leastwise-test-`)
+    cgroup = createCgroup()
     shell = await openPageMachine()
     await run(`cp -r "$REPOSITORY/examples/job-runner" .; ln -s "$PWD/job-runner" /srv; cd job-runner; node create-key.ts
       export SERVER_URL=https://10.0.0.1:8443; LISTEN_ADDRESS=10.0.0.1 node server.ts > server.log 2>&1 & await_line server.log listening`)
@@ -45,8 +36,7 @@ describePeer("the manual's unit", lacking, () => {
 
   afterAll(async () => {
     await (shell as PageShell | undefined)?.[Symbol.asyncDispose]()
-    await until('the end of systemd', () => readFileSync(`${cgroup}/cgroup.events`, 'utf8').includes('populated 0'))
-    execFileSync('find', [cgroup, '-type', 'd', '-delete'])
+    await removeCgroup(cgroup)
   })
 
   it('gives each job an empty home and empty temporary directories, in which it can run a program', async () => {

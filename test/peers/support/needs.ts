@@ -51,6 +51,7 @@ const PACKAGES = {
   sshd: 'openssh-server',
   strace: 'strace',
   systemctl: 'systemd',
+  'systemd-analyze': 'systemd',
   tinyproxy: 'tinyproxy-bin',
   unshare: 'util-linux',
   'wine-stable': 'wine',
