@@ -71,7 +71,8 @@ describe('a short command during a root rotation', () => {
 })
 
 it('the wait for a rotation ends only with the result for its own root', async () => {
-  const rotation = createRotationWait(() => 'second')
+  const rotation = createRotationWait()
+  rotation.announce('second')
   const waiting = rotation.wait().then(() => 'settled')
   rotation.settle('first')
   rotation.settle(null)

@@ -2,14 +2,16 @@
 // background jobs have confirmed the new root, and the rotation would wait until that node's certificate expires.
 
 export interface RotationWait {
-  /** Notes that this node has confirmed a new root, or that a step towards that has failed. Null is no rotation. */
+  /** Notes the new root that a fetched list announces. Null is no rotation. */
+  readonly announce: (root: string | null) => void
+  /** Notes that this node has confirmed a new root, or that a step towards that has failed. */
   readonly settle: (root: string | null) => void
-  /** Resolves when the root of the running rotation is settled, and at once if no rotation runs. */
+  /** Resolves when the announced root is settled, and at once if there is none. */
   readonly wait: () => Promise<void>
 }
 
-/** @param nextRoot - Returns the new root of a running rotation, or null. */
-export function createRotationWait(nextRoot: () => string | null): RotationWait {
+export function createRotationWait(): RotationWait {
+  let announcedRoot: string | null = null
   // Each root has its own result. A stored list may still announce an earlier rotation, which the node confirms first.
   const resultsByRoot = new Map<string, PromiseWithResolvers<void>>()
   const resultOf = (root: string): PromiseWithResolvers<void> => {
@@ -18,12 +20,14 @@ export function createRotationWait(nextRoot: () => string | null): RotationWait 
     return result
   }
   return {
+    announce: (root) => {
+      announcedRoot = root
+    },
     settle: (root) => {
       if (root !== null) resultOf(root).resolve()
     },
     wait: async () => {
-      const root = nextRoot()
-      if (root !== null) await resultOf(root).promise
+      if (announcedRoot !== null) await resultOf(announcedRoot).promise
     },
   }
 }

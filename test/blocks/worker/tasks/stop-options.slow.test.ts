@@ -81,16 +81,15 @@ describe('stopSignal and stopGraceMs of task.start', requires('namespaces'), () 
 
   it('are refused with a wrong value, which changes nothing', async () => {
     const { task, release, expectEndAfter } = await setUp(500)
-    for (const stopSignal of ['SIGSTOPP', 'QUIT', 'sigquit', 'SIGKILL', 'SIGSTOP', 'constructor', '', 3, null])
-      await expect(startDaemon(task, { stopSignal: stopSignal as never, stopGraceMs: 60_000 })).rejects.toMatchObject({
-        name: 'TypeError',
-        message: expect.stringContaining('task.start: stopSignal'),
-      })
-    for (const stopGraceMs of ['5000', Number.NaN, -1, 0.5, 2 ** 31, Infinity, 5000n, null])
-      await expect(startDaemon(task, { stopGraceMs: stopGraceMs as never })).rejects.toMatchObject({
-        name: 'TypeError',
-        message: expect.stringContaining('task.start: stopGraceMs'),
-      })
+    const expectRefusal = async (name: string, value: unknown): Promise<void> => {
+      const starting = startDaemon(task, { stopGraceMs: 60_000, [name]: value })
+      await expect(starting).rejects.toThrow(TypeError)
+      await expect(starting).rejects.toThrow(`task.start: ${name}`)
+    }
+    for (const value of ['SIGSTOPP', 'QUIT', 'sigquit', 'SIGKILL', 'SIGSTOP', 'constructor', '', 3, null])
+      await expectRefusal('stopSignal', value)
+    for (const value of ['5000', Number.NaN, -1, 0.5, 2 ** 31, Infinity, 5000n, null])
+      await expectRefusal('stopGraceMs', value)
     await release()
     await expectEndAfter(500)
   })
