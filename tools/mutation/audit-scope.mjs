@@ -12,7 +12,9 @@ import { sourceAt } from './pins-checks.mjs'
 const CALLS = {
   '@leastwise/storage/move/run-move.ts': 'runMove',
   'leastwise/identity': `selfSignedRoot, openAuthority, issueCertificate, createCsr, parseCsr, verifyCsr, renewalDelay,
-    verifyPeer, allowRoles, parseCertificate, parseClusterId, parseNodeId, parseZone, issueHostCertificate`,
+    verifyPeer, allowRoles, parseCertificate, parseClusterId, parseNodeId, parseZone, issueHostCertificate,
+    clusterRegistry, clusterNodes, issueRoot, issueNodeCertificate, issueServiceCertificate, issueEvictionList, issueCrl,
+    verifyEvictionList, verifyService`,
   'leastwise/identity/node': `openCa, openIdentity, openService, memoryStore, mongoStore, mysqlStore, postgresStore,
     redisStore, sqliteStore, createNodeKey, exportPrivateKey, openSigner, systemDigest, systemRandom, systemVerifier`,
   'leastwise/raftlog': 'openEnvelope',
@@ -31,7 +33,7 @@ export const UNITS = {
   'join, renewal, mTLS':
     /^(machine|mtls|protocol|server\/src\/links|identity\/src\/(node|renewal)|membership\/src\/renewal)\//,
   'CA, revocation, root rotation':
-    /^(server\/src\/(ca\/|open-ca)|external\/src\/ca\/cross-sign|membership\/src\/(?!renewal))/,
+    /^(identity\/src\/(cluster|eviction)|server\/src\/(ca\/|open-ca)|external\/src\/ca\/cross-sign|membership\/src\/(?!renewal))/,
   'join tokens': /^(tokens\/|server\/src\/(tokens\/|open-join-tokens))/,
   'secret delivery': /^(secrets\/|worker\/|server\/src\/(secrets\/|open-secrets))/,
   'encrypted state, codecs': /^(base|storage)\//,

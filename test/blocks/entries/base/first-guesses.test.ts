@@ -44,7 +44,7 @@ const GUESSES: readonly (readonly [string, string, (...given: never[]) => unknow
     { hosts: ['db.example'], lifetimeMs: 3_600_000 },
   ],
   ['one certificate as a chain', 'parseCertificateChain', identity.verifyPeer, certificate, cluster],
-  ['PEM as a chain', 'parseCertificate', identity.verifyPeer, pem, cluster],
+  ['PEM in a list as a chain', 'parseCertificate', identity.verifyPeer, [pem], cluster],
   ['a check without ports', 'systemPorts', identity.verifyPeer, [certificate], { clusterId }],
   ['a check without roots', 'parseTrustBundle', identity.verifyPeer, [certificate], { ...ports, clusterId }],
   ['a check without a cluster', 'clusterId', identity.verifyPeer, [certificate], { ...ports, roots: [] }],

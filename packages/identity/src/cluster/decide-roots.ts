@@ -1,0 +1,64 @@
+// Decides the commands that start and end a root rotation. Only `drop-root` may lock out a node that has not expired.
+
+import { copyArgument, formatHex, valuesOfMap } from '@leastwise/base'
+import { parseCertificate } from '../certificate/certificate.ts'
+import { IdentityError } from '../errors.ts'
+import type { AddRoot, ClusterEvent, CommandOf } from './cluster-commands.ts'
+import { type Cluster, type ClusterRoot, delaysRotation, isCredibleTime, issuingRootOf } from './cluster-state.ts'
+
+/** Whether the nodes that trust `current` can follow to `root`. They cannot if it was signed for another cluster. */
+function isSuccessorOf(current: ClusterRoot, root: ClusterRoot): boolean {
+  const { authorityKeyId } = parseCertificate(root.crossSigned)
+  return authorityKeyId !== null && formatHex(authorityKeyId) === current.rootId
+}
+
+export function decideAddRoot(cluster: Cluster, command: AddRoot): readonly ClusterEvent[] {
+  const { clusterId, position, root, unrecordedUntil } = command
+  if (cluster.history[position]?.certificate === root.certificate) return []
+  if (cluster.isRotating || position !== cluster.history.length)
+    throw new IdentityError(
+      'ROTATION_PHASE',
+      'another root was added meanwhile, or its rotation runs; let that end first',
+    )
+  // No command takes a root back, so an unreadable one must not get into the state.
+  for (const pem of [root.certificate, root.serviceRoot]) parseCertificate(pem)
+  const current = cluster.history.at(-1)
+  if (current !== undefined && !isSuccessorOf(current, root))
+    throw new IdentityError(
+      'ROTATION_TARGET_UNFIT',
+      'the current root has not signed the new root; call issueRoot with the newest state of this cluster',
+    )
+  return [{ type: 'root-added', clusterId, position, root: copyArgument(root), unrecordedUntil }]
+}
+
+export function decideFinish(cluster: Cluster, { now }: CommandOf<'finish-rotation'>): readonly ClusterEvent[] {
+  const { rootId, followsLeak } = issuingRootOf(cluster)
+  if (!cluster.isRotating) return []
+  if (cluster.nodes.size > 0 && !isCredibleTime(cluster, now))
+    throw new IdentityError('ROTATION_INCOMPLETE', 'each node has expired by this time; check the clock')
+  if (now <= cluster.unrecordedUntil)
+    throw new IdentityError(
+      'ROTATION_INCOMPLETE',
+      'certificates from before this registry may be valid; wait for unrecordedUntil',
+    )
+  for (const node of valuesOfMap(cluster.nodes))
+    if (delaysRotation(cluster, node, now))
+      throw new IdentityError(
+        'ROTATION_INCOMPLETE',
+        `the node ${node.nodeId} has not confirmed the new root; let each node with delaysRotation in clusterNodes renew and poll, or evict it`,
+      )
+  return [{ type: 'rotation-finished', rootId, followsLeak, at: now }]
+}
+
+/** The command names the root, so that a late repetition cannot end the next rotation. */
+export function decideDropRoot(cluster: Cluster, { root, now }: CommandOf<'drop-root'>): readonly ClusterEvent[] {
+  const { rootId } = issuingRootOf(cluster)
+  const replacedRoots = cluster.history.slice(0, -1)
+  if (!replacedRoots.some(({ certificate }) => certificate === root))
+    throw new IdentityError(
+      'ROTATION_NONE',
+      'no rotation replaces this root; call issueRoot, and give cluster.trustBundle',
+    )
+  const isDropped = root !== cluster.trustBundle
+  return isDropped ? [] : [{ type: 'rotation-finished', rootId, followsLeak: true, at: now }]
+}
