@@ -12,7 +12,7 @@ const RECONNECT_MS = 60_000
 const AWAY_STATES = ['disconnected', 'down', 'unknown']
 
 /** A temporary or drained worker is expected to leave. */
-function isAbsent({ role, state, heardAt, admittedAt, drained, removeAfterMs }: Node, now: number): boolean {
+export function isAbsent({ role, state, heardAt, admittedAt, drained, removeAfterMs }: Node, now: number): boolean {
   if (role !== 'worker' || drained === true || removeAfterMs !== undefined) return false
   return AWAY_STATES.includes(state) && now - (heardAt ?? admittedAt) >= RECONNECT_MS
 }

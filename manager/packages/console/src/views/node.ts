@@ -18,6 +18,7 @@ import {
 } from '../html/parts.ts'
 import type { Node, TheftStep } from '../ports.ts'
 import type { View, ViewContext } from '../view.ts'
+import { isAbsent } from './absent-workers.ts'
 import { renderAbilities, renderLastContact, renderNodeState } from './nodes.ts'
 import { type Problem, renderProblems } from './problems.ts'
 import { renderTasks } from './tasks.ts'
@@ -30,7 +31,8 @@ interface AlternativeNames {
   readonly names: { readonly items: readonly { readonly value: string }[] }
 }
 
-function listNodeProblems({ id, state, drained, notAfter }: Node, now: number): readonly Problem[] {
+function listNodeProblems(node: Node, now: number): readonly Problem[] {
+  const { id, state, drained, notAfter } = node
   const problems: (Problem | false)[] = [
     state === 'duplicated' && {
       text: 'Two machines use the identity of this node.',
@@ -43,7 +45,7 @@ function listNodeProblems({ id, state, drained, notAfter }: Node, now: number): 
         ['Or approve it, if you know its machine and have not removed it.', command`node approve ${id}`],
       ],
     },
-    state === 'down' && {
+    (state === 'down' || isAbsent(node, now)) && {
       text: 'The node does not answer.',
       remedy: ['Start the node, or remove it if its machine is gone.', command`node rm ${id}`],
     },
