@@ -1,5 +1,7 @@
+import { openNode } from 'leastwise'
 import { createConsole } from 'leastwise/console'
 import { describe, expect, it } from 'vitest'
+import { createPageReader } from '../../../console/page-text.ts'
 import { openOperatorRig } from './operator-rig.ts'
 
 describe('the console with a read-only identity', { timeout: 60_000 }, () => {
@@ -22,3 +24,30 @@ describe('the console with a read-only identity', { timeout: 60_000 }, () => {
     expect(events.filter(({ event }) => event === 'call-refused')).toEqual([])
   })
 })
+
+it.each([{ readOnly: true }, { zone: 'api' }] as const)(
+  'an operator with %j never sees a removed value that was given as a program',
+  { timeout: 60_000 },
+  async (rights) => {
+    const { manager, issue, newPath } = await openOperatorRig()
+    const value = 'Xk3vQ9pLm2Zr8Tn4'
+    const { token } = await manager.tokens.create({ role: 'worker', zone: 'api' })
+    await using node = await openNode({ directory: newPath(), managers: [manager.address], token })
+    node.run('work', () => undefined)
+    await manager.secrets.create({ name: 'key', value, zone: 'api' })
+    const task = await manager.tasks.create({ command: [value], nodeId: node.id })
+    await manager.services.apply({ name: 'web', command: [value], zone: 'api' })
+    await manager.secrets.remove('key')
+
+    const operator = await issue('limited', rights)
+    const answers = [await operator.tasks.inspect(task.id), await operator.services.inspect('web')]
+    expect(answers).toMatchObject([{ command: ['***'] }, { command: ['***'] }])
+    expect(JSON.stringify(answers)).not.toMatch(new RegExp(`${value}|hasSecretProgram`))
+    const read = createPageReader(operator)
+    for (const route of ['/tasks', `/tasks/${task.id}`, '/services', '/services/web']) {
+      const { status, html } = await read(route)
+      expect(status, route).toBe(200)
+      expect(html, route).not.toContain(value)
+    }
+  },
+)

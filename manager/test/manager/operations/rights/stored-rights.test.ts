@@ -3,6 +3,7 @@ import { lookUpEntry } from '@leastwise/base'
 import { parseNodeId } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import { listMadeBy } from '../../../../packages/manager/src/operations/rights/made-credentials.ts'
+import { maskAnswer } from '../../../../packages/manager/src/operations/rights/mask-answers.ts'
 import { staysInZone } from '../../../../packages/manager/src/operations/rights/zone-commands.ts'
 import {
   buildServiceDefinitionCommands,
@@ -78,6 +79,18 @@ describe('stored owners and limits of release 0.6', () => {
     ])
     expect([...listAuditRecords(state.audit)]).toMatchObject([{ zone: 'api', by: { run: '88' } }])
   })
+})
+
+it('a stored mark keeps a program masked after a snapshot, although no secret has its value', () => {
+  const { entry } = JSON.parse(readFileSync(new URL('secret-programs.json', file), 'utf8')) as { entry: string }
+  const written = decodeEvents(Buffer.from(entry)).reduce(evolveCluster, emptyCluster)
+  const state = [...snapshotEventsOf(written)].reduce(evolveCluster, emptyCluster)
+  const command = ['Xk3vQ9pLm2Zr8Tn4']
+  const answer = [
+    { id: 't1', command },
+    { name: 'db', command },
+  ]
+  expect(maskAnswer(() => state, undefined, answer)).toMatchObject([{ command: ['***'] }, { command: ['***'] }])
 })
 
 describe("the check of a commit by a zone's operator", () => {

@@ -52,24 +52,43 @@ function findSecretsIn(secrets: SecretCatalogueState, word: Buffer, name: Buffer
 const looksRandom = (name: string): boolean =>
   !/^(?:\.{0,2}|~)\//.test(name) && !name.split(/[^A-Za-z\d]/).every((part) => NAME_PART_PATTERN.test(part))
 
+interface Work {
+  readonly command?: readonly string[]
+  readonly image?: string
+  readonly hasSecretProgram?: true | undefined
+}
+
+/** The command of an image may be only arguments, so it has no program. */
+const programOf = ({ command: [first] = [], image }: Work): string | undefined =>
+  image === undefined ? first : undefined
+
+const fileNameOf = (program: string): string => PATH_PATTERN.exec(program.trim())?.[0] ?? ''
+
+const findSecretsInProgram = (program: string, { secrets }: ClusterState): readonly string[] =>
+  findSecretsIn(secrets, Buffer.from(program), Buffer.from(fileNameOf(program)))
+
+/** Whether the program has a value that is stored now, a join token or an unlock key. */
+export function hasStoredValue(work: Work, state: ClusterState): boolean {
+  const program = programOf(work)
+  if (program === undefined) return false
+  return CREDENTIAL_PATTERN.test(program) || findSecretsInProgram(program, state).length > 0
+}
+
 /**
- * Returns the program of a command for an audit record. The command of an image may be only arguments, so it has none.
- * The deciding manager writes the result into the log. So other managers, and later changes of secrets, do not affect it.
+ * Returns the program of a command for an audit record. The deciding manager writes the result into the log. So other
+ * managers, and later changes of secrets, do not affect it.
  *
  * @param zone - The zone to which the caller is limited. A mask for the value of another zone would confirm the caller's
  * guess. So only the values of this zone are searched, and each name that looks random is masked.
  */
-export function programNameOf(
-  { command: [first] = [], image }: { readonly command?: readonly string[]; readonly image?: string },
-  state: ClusterState,
-  zone: string | undefined,
-): string | undefined {
-  if (first === undefined || image !== undefined) return undefined
-  const word = first.trim()
-  const [name = ''] = PATH_PATTERN.exec(word) ?? []
-  const ids = findSecretsIn(state.secrets, Buffer.from(first), Buffer.from(name))
+export function programNameOf(work: Work, state: ClusterState, zone: string | undefined): string | undefined {
+  const program = programOf(work)
+  if (program === undefined) return undefined
+  const name = fileNameOf(program)
+  const ids = findSecretsInProgram(program, state)
   const isSecret =
     zone === undefined ? ids.length > 0 : looksRandom(name) || ids.some((id) => reachesZone({ state, zone }, id))
-  if (isSecret || CREDENTIAL_PATTERN.test(word)) return '***'
-  return name === word ? name : `${name}...`
+  const wasSecret = work.hasSecretProgram === true && ids.length === 0
+  if (isSecret || wasSecret || CREDENTIAL_PATTERN.test(program)) return '***'
+  return name === program.trim() ? name : `${name}...`
 }

@@ -35,6 +35,7 @@ export type TaskCommand =
       Pick<
         TaskRecord,
         | 'copyFacts'
+        | 'hasSecretProgram'
         | 'id'
         | 'imageDigest'
         | 'isPreparation'

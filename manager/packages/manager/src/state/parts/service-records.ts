@@ -20,6 +20,8 @@ export interface ServiceTaskTemplate extends TaskDefinition {
 export interface ServiceRevision {
   readonly number: number
   readonly work: ServiceTaskTemplate
+  /** Present if the program of `work` has had the value of a secret. It stays masked. */
+  readonly hasSecretProgram?: true
   /** The zone of the worker that `work` names. */
   readonly nodeZone?: string
   /** The ids of the cluster's secrets that this revision references. */
