@@ -6,7 +6,7 @@ export function logWarning(warning: Error & { readonly code?: string }): void {
   log(`warning ${warning.code ?? warning.name}: ${warning.message}`)
 }
 
-function isUnreachable(error: unknown): boolean {
+export function isUnreachable(error: unknown): boolean {
   if (!(error instanceof Error)) return false
   return ('code' in error && error.code === 'MANAGER_UNREACHABLE') || isUnreachable(error.cause)
 }

@@ -47,8 +47,8 @@ export async function createApp(fleet: Fleet, settings: Settings): Promise<Fasti
     done()
   })
   app.setNotFoundHandler((_request, reply) => sendPage(reply.code(404), errorPage('There is no such page.')))
-  app.setErrorHandler<FastifyError>(({ statusCode = 500, message, code, stack }, _request, reply) => {
-    if (statusCode === 401) return reply.redirect('/login', 303)
+  app.setErrorHandler<FastifyError>(({ statusCode = 500, message, code, stack }, { method }, reply) => {
+    if (statusCode === 401) return reply.redirect(method === 'POST' ? '/login?after=form' : '/login', 303)
     if (statusCode === 413) return sendPage(reply.code(413), errorPage(TOO_LARGE))
     if (statusCode < 500) return sendPage(reply.code(statusCode), errorPage(message))
     fleet.log.error({ code, stack }, message)

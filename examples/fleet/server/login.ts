@@ -8,6 +8,7 @@ import { Refusal } from './refusal.ts'
 import type { Settings } from './settings.ts'
 
 const SESSION_SECONDS = 8 * 3600
+const SESSION_ENDED = 'Your session has ended, so nothing was changed. Log in, and send the form again.'
 
 const sha256 = (text: string): Buffer => createHash('sha256').update(text).digest()
 
@@ -37,17 +38,21 @@ export function requireLogin(app: FastifyInstance, { database, log }: Fleet, set
 
   app.addHook('onRequest', async (request) => {
     refuseForgedRequest(request, origin)
-    if (request.routeOptions.url === '/login') return
+    const { url } = request.routeOptions
+    if (url === '/login' || url === '/logout') return
     if (!(await hasSession(request))) throw new Refusal(401, 'Log in first.')
   })
 
-  app.get('/login', (_request, reply) => sendPage(reply, loginPage({ hasFailed: false })))
+  app.get('/login', ({ query }, reply) => {
+    const wasFormRefused = fieldOf(query, 'after') === 'form'
+    return sendPage(reply, loginPage(wasFormRefused ? SESSION_ENDED : undefined))
+  })
 
   app.post('/login', async (request, reply) => {
     const password = fieldOf(request.body, 'password').trim()
     if (!timingSafeEqual(sha256(password), sha256(adminPassword))) {
       log.warn({ from: request.ip }, 'a login has failed')
-      return await sendPage(reply.code(401), loginPage({ hasFailed: true }))
+      return await sendPage(reply.code(401), loginPage('The password is wrong.'))
     }
     const sessionId = randomBytes(32).toString('base64url')
     await database.query('DELETE FROM sessions WHERE expires_at < now()')
