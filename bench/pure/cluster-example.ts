@@ -2,12 +2,13 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import type { Cluster } from 'leastwise/identity'
 import type { SecretCatalogueState } from 'leastwise/secrets'
 import type { TokenRegistry } from 'leastwise/tokens'
 
 export interface State {
-  readonly root: string
-  readonly members: Record<string, object>
+  readonly rootKey: string
+  cluster: Cluster
   registry: TokenRegistry
   catalogue: SecretCatalogueState
 }
@@ -28,6 +29,7 @@ export interface Example {
   readonly connect: (connectionString: string) => Pool
   readonly postgresStore: (pool: Pool) => { readonly load: () => Promise<{ readonly record: string }> }
   readonly openState: (store: object, unlockKey: string, createCa: () => Promise<object>) => Promise<SharedState>
+  readonly createCluster: () => Promise<object>
   readonly startServer: (options: object) => Promise<{ readonly port: number }>
   readonly post: (url: string, tls: object, body?: object) => Promise<string>
 }
@@ -38,7 +40,7 @@ export async function loadExample(folder: string): Promise<Example> {
     schema: readFileSync(join(folder, 'schema.sql'), 'utf8'),
     connect: (connectionString: string): Pool => new pg.Pool({ connectionString }),
   }
-  for (const name of ['io', 'postgres', 'server', 'state'])
+  for (const name of ['authority', 'io', 'postgres', 'server', 'state'])
     Object.assign(example, await import(join(folder, `${name}.js`)))
   return example as Example
 }

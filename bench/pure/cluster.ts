@@ -2,16 +2,17 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { createCsr, selfSignedRoot } from 'leastwise/identity'
+import { clusterRegistry, createCsr, issueNodeCertificate } from 'leastwise/identity'
 import {
   anonymousContextOptions,
   clientContextOptions,
   createNodeKey,
   exportPrivateKey,
+  openSigner,
   systemPorts,
 } from 'leastwise/identity/node'
 import { type SecretCatalogueInput, secretCatalogue } from 'leastwise/secrets'
-import { createId, mintJoinToken, redeemJoinToken, tokenRegistry } from 'leastwise/tokens'
+import { mintJoinToken, redeemJoinToken, tokenRegistry } from 'leastwise/tokens'
 import { generateUnlockKey } from 'leastwise/tokens/node'
 import { buildExample } from '../build-example.ts'
 import { QUICK } from '../harness.ts'
@@ -30,18 +31,12 @@ interface Setup {
   readonly connectionString: string
 }
 
-async function createCa(): Promise<object> {
-  const key = createNodeKey()
-  const root = await selfSignedRoot(key, systemPorts)
-  return { clusterId: createId(systemPorts.random), root: root.pem, rootKey: exportPrivateKey(key, 'pem') }
-}
-
 function runOnSecrets(state: State, command: SecretCatalogueInput): void {
   state.catalogue = secretCatalogue.decide(state.catalogue, command).reduce(secretCatalogue.evolve, state.catalogue)
 }
 
 function mint(state: State, uses: number): string {
-  const ports = { ...systemPorts, trustBundle: state.root }
+  const ports = { ...systemPorts, trustBundle: state.cluster.trustBundle }
   const { token, events } = mintJoinToken(state.registry, { role: 'worker', uses }, ports)
   state.registry = events.reduce(tokenRegistry.evolve, state.registry)
   return token
@@ -52,15 +47,17 @@ function grantTask(state: State, nodeId: string): void {
 }
 
 /** Gives each node its own token and one task. Returns a token for the joins that are measured. */
-function fill(state: State, nodes: number): string {
+async function fill(state: State, nodes: number): Promise<string> {
+  const rootKey = openSigner(state.rootKey)
   runOnSecrets(state, { type: 'create', id: 'db', name: 'db', value: 'correct horse', now: Date.now() })
   for (let count = 0; count < nodes; count++) {
-    const csr = { publicKey: systemPorts.random.bytes(91) }
+    const csr = await createCsr(createNodeKey())
     const token = mint(state, 1)
-    const ports = { ...systemPorts, trustBundle: state.root, csr }
+    const ports = { ...systemPorts, trustBundle: state.cluster.trustBundle, csr }
     const { nodeId, role, events } = redeemJoinToken(state.registry, token, ports)
     state.registry = events.reduce(tokenRegistry.evolve, state.registry)
-    state.members[nodeId] = { nodeId, role }
+    const command = await issueNodeCertificate(state.cluster, rootKey, csr, { nodeId, role }, systemPorts)
+    state.cluster = clusterRegistry.decide(state.cluster, command).reduce(clusterRegistry.evolve, state.cluster)
     grantTask(state, nodeId)
   }
   return mint(state, Infinity)
@@ -105,9 +102,11 @@ async function* measure(setup: Setup, nodes: number, rounds: number): AsyncGener
   await using _closing = { [Symbol.asyncDispose]: async () => await pool.end() }
   await whenReady(async () => await pool.query(`DROP TABLE IF EXISTS cluster_state; ${example.schema}`))
   const store = example.postgresStore(pool)
-  const operator = await example.openState(store, UNLOCK_KEY, createCa)
-  const token = await operator.commit((state) => fill(state, nodes))
-  const { root } = await operator.read()
+  const operator = await example.openState(store, UNLOCK_KEY, example.createCluster)
+  const filled = { ...(await operator.read()) }
+  const token = await fill(filled, nodes)
+  await operator.commit((state) => Object.assign(state, filled))
+  const root = filled.cluster.trustBundle
 
   const versus = `${nodes} nodes`
   const goals = nodes === GOALS.nodes ? GOALS : undefined

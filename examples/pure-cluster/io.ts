@@ -1,4 +1,4 @@
-// Files, JSON over HTTPS, and a loop. Your program probably has its own.
+// Keys, files, JSON over HTTPS, and a loop. Your program probably has its own.
 import { once } from 'node:events'
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
@@ -6,9 +6,27 @@ import { request } from 'node:https'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConnectionOptions } from 'node:tls'
+import { type Certificate, createCsr, parseCertificateChain, renewalDelay } from 'leastwise/identity'
+import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
 
 /** The server refuses this node for good. */
 export class Evicted extends Error {}
+
+export async function createKeyAndCsr(): Promise<{ privateKey: string; csr: string }> {
+  const key = createNodeKey()
+  return { privateKey: exportPrivateKey(key, 'pem'), csr: (await createCsr(key)).pem }
+}
+
+/** During a rotation, a chain has a second certificate. */
+export function leafOf(chain: string): Certificate {
+  const [leaf] = parseCertificateChain(chain)
+  if (leaf === undefined) throw new Error('the chain is empty')
+  return leaf
+}
+
+/** The time is random, so call this once for each certificate. */
+export const renewalTimeOf = (chain: string): number =>
+  Date.now() + renewalDelay(leafOf(chain), Date.now(), Math.random())
 
 /** Replaces a file atomically and durably. */
 export function saveFile(path: string, content: string | Uint8Array): void {
@@ -31,6 +49,7 @@ export async function readBody(message: IncomingMessage, maxLength: number): Pro
   return body
 }
 
+/** If the server refuses the request, its error code is the `cause` of the error. */
 export async function post(url: string, tls: ConnectionOptions, body: object = {}): Promise<string> {
   // This limits a silence. A limit on the whole request would end each large response on a slow link.
   const sent = request(url, { ...tls, method: 'POST', agent: false, timeout: 30_000 })
@@ -40,7 +59,7 @@ export async function post(url: string, tls: ConnectionOptions, body: object = {
   const [response] = await once(sent, 'response')
   const text = await readBody(response, 16 * 1024 * 1024)
   if (response.statusCode === 410) throw new Evicted('the node is evicted or expired')
-  if (response.statusCode !== 200) throw new Error(`the server has refused the request: ${text}`)
+  if (response.statusCode !== 200) throw new Error(`the server has refused the request: ${text}`, { cause: text })
   return text
 }
 

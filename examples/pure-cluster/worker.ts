@@ -1,27 +1,19 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { createCsr, parseCertificate, renewalDelay } from 'leastwise/identity'
-import {
-  anonymousContextOptions,
-  clientContextOptions,
-  createNodeKey,
-  exportPrivateKey,
-  systemPorts,
-} from 'leastwise/identity/node'
+import { type NodeTrust, verifyEvictionList } from 'leastwise/identity'
+import { anonymousContextOptions, clientContextOptions, systemPorts } from 'leastwise/identity/node'
 import { createHold, decodeAssignmentSet, deliver, type GrantedTask, planDelivery, withdraw } from 'leastwise/secrets'
 import { chooseTmpfs } from 'leastwise/secrets/node'
 import { parseJoinToken, verifyTrustBundle } from 'leastwise/tokens'
-import { Evicted, post, saveFile } from './io.js'
+import { createKeyAndCsr, Evicted, leafOf, post, renewalTimeOf, saveFile } from './io.js'
+import { keepServices } from './services.js'
 
 interface Identity {
   readonly nodeId: string
   readonly privateKey: string
   readonly certificateChain: string
   readonly trustBundle: string
-}
-
-async function createKeyAndCsr() {
-  const key = createNodeKey()
-  return { privateKey: exportPrivateKey(key, 'pem'), csr: (await createCsr(key)).pem }
+  /** The result of the last eviction list. */
+  readonly trust?: NodeTrust
 }
 
 async function join(url: string, token: string): Promise<Identity> {
@@ -41,16 +33,35 @@ export async function startWorker({ url, file, token }: { url: string; file: str
   const hold = createHold<GrantedTask>()
   /** The hold reports each change once, so a task stays here until its files are right. */
   const changed = new Set<string>()
-  const renewalDraw = Math.random()
+  const services = keepServices(identity.nodeId, call)
+  const certificate = () => leafOf(identity.certificateChain)
+  let renewAt = renewalTimeOf(identity.certificateChain)
 
-  const call = (path: string, body?: object) => post(url + path, clientContextOptions(identity), body)
-  const certificate = () => parseCertificate(identity.certificateChain)
+  async function call(path: string, body?: object): Promise<string> {
+    const { trust } = identity
+    const tls = clientContextOptions(identity, 'swarm-manager', trust)
+    return await post(url + path, tls, { ...body, receipt: trust?.receipt })
+  }
+
+  /** The file comes first. The next call confirms a new root, and a restart must not lose that root. */
+  function save(next: Identity): void {
+    saveFile(file, JSON.stringify(next))
+    identity = next
+  }
 
   async function renew(): Promise<void> {
     const { privateKey, csr } = await createKeyAndCsr()
-    const next = { ...identity, privateKey, certificateChain: await call('/renew', { csr }) }
-    saveFile(file, JSON.stringify(next))
-    identity = next
+    save({ ...identity, privateKey, certificateChain: await call('/renew', { csr }) })
+    renewAt = renewalTimeOf(identity.certificateChain)
+  }
+
+  async function followCluster(): Promise<void> {
+    const { clusterId, list, mustRenew, services: grants } = JSON.parse(await call('/poll'))
+    const known = identity.trust ?? { clusterId, roots: identity.trustBundle }
+    const trust = await verifyEvictionList(list, { ...systemPorts, ...known })
+    save({ ...identity, trust, trustBundle: trust.roots })
+    await services.update(grants, trust)
+    if (mustRenew) renewAt = 0
   }
 
   async function updateFiles(id: string): Promise<void> {
@@ -74,12 +85,20 @@ export async function startWorker({ url, file, token }: { url: string; file: str
   /** Call it every few seconds. An outage of the server leaves the files, and an eviction wipes them. */
   async function poll(): Promise<void> {
     try {
+      await followCluster().catch(async (error) => {
+        if (error.cause !== 'PEER_UNKNOWN') throw error
+        // The servers have no record of this certificate, as after a restore.
+        await renew()
+        await followCluster()
+      })
       await fetchSecrets()
-      if (renewalDelay(certificate(), Date.now(), renewalDraw) === 0) await renew()
+      if (Date.now() >= renewAt) await renew()
     } catch (error) {
-      if (error instanceof Evicted) {
+      // A worker that has missed a rotation gets no answer at all, so it also looks at its own certificate.
+      if (error instanceof Evicted || Date.now() > certificate().notAfter) {
         hold.clear()
         for (const id of await mount.list()) await withdraw(mount, id)
+        await services.wipe()
       }
       throw error
     }
@@ -88,7 +107,16 @@ export async function startWorker({ url, file, token }: { url: string; file: str
   async function close(): Promise<void> {
     hold.clear()
     await mount.remove()
+    await services.close()
   }
 
-  return { nodeId: identity.nodeId, directory: mount.root, certificate, renew, poll, close }
+  return {
+    nodeId: identity.nodeId,
+    directory: mount.root,
+    servicesDirectory: services.directory,
+    certificate,
+    renew,
+    poll,
+    close,
+  }
 }

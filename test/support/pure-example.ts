@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { createCsr } from 'leastwise/identity'
+import { type ClusterNode, createCsr } from 'leastwise/identity'
 import { anonymousContextOptions, clientContextOptions, createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
 import { decodeAssignmentSet } from 'leastwise/secrets'
 import { buildProgram, filesOf } from './build-program.ts'
@@ -32,7 +32,19 @@ export interface ExampleServer {
   readonly port: number
   readonly createToken: () => Promise<string>
   readonly run: (command: object) => Promise<void>
-  readonly evict: (nodeId: string) => Promise<void>
+  readonly evict: (nodeId: string, options?: { readonly mayBeUnknown: boolean }) => Promise<void>
+  readonly nodes: () => Promise<readonly ClusterNode[]>
+  readonly rotateRoot: (terms?: { readonly exposed: boolean }) => Promise<void>
+  readonly isRotating: () => Promise<boolean>
+  readonly dropOldRoot: () => Promise<void>
+  readonly close: () => Promise<void>
+}
+
+export interface ExampleWorker {
+  readonly nodeId: string
+  readonly directory: string
+  readonly servicesDirectory: string
+  readonly poll: () => Promise<void>
   readonly close: () => Promise<void>
 }
 
@@ -41,6 +53,7 @@ type UnlockKey = string | readonly string[]
 interface Modules {
   readonly openState: (store: RowStore, unlockKey: UnlockKey, createCa: () => Promise<object>) => Promise<SharedState>
   readonly startServer: (options: object) => Promise<ExampleServer>
+  readonly startWorker: (options: { url: string; file: string; token: string }) => Promise<ExampleWorker>
   readonly fileStore: (directory: string) => RowStore
   readonly post: (url: string, tls: object, body?: object) => Promise<string>
 }
@@ -62,7 +75,7 @@ export interface PureExample extends Modules {
   readonly rootAt: (port: number) => Promise<string>
   readonly joinAt: (port: number, token: string, machine?: Machine) => Promise<JoinedNode>
   /** Sends a request with the node's certificate. */
-  readonly ask: (port: number, node: JoinedNode, path: string) => Promise<string>
+  readonly ask: (port: number, node: JoinedNode, path: string, body?: object) => Promise<string>
   /** Returns the sorted values of the secrets that the node gets. */
   readonly poll: (port: number, node: JoinedNode) => Promise<readonly string[]>
   readonly remove: () => void
@@ -96,14 +109,14 @@ function valuesIn(answer: string): readonly string[] {
 export async function buildPureExample(): Promise<PureExample> {
   const folder = buildProgram(EXAMPLE_FILES)
   const modules = {} as Modules
-  for (const name of ['state', 'server', 'file', 'io'])
+  for (const name of ['state', 'server', 'worker', 'file', 'io'])
     Object.assign(modules, await import(/* @vite-ignore */ pathToFileURL(join(folder, `${name}.js`)).href))
   const { post } = modules
 
   const rootAt: PureExample['rootAt'] = (port) => post(`https://127.0.0.1:${port}/root`, { rejectUnauthorized: false })
-  const ask: PureExample['ask'] = (port, { privateKey, certificateChain, trustBundle, token, csr }, path) => {
+  const ask: PureExample['ask'] = (port, { privateKey, certificateChain, trustBundle, token, csr }, path, body) => {
     const tls = clientContextOptions({ privateKey, certificateChain, trustBundle })
-    return post(`https://127.0.0.1:${port}${path}`, tls, { token, csr })
+    return post(`https://127.0.0.1:${port}${path}`, tls, { token, csr, ...body })
   }
   async function joinAt(port: number, token: string, given?: Machine): Promise<JoinedNode> {
     const machine = given ?? (await createMachine())

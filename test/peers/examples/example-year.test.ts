@@ -8,7 +8,7 @@ import { tempDir } from '../../support/temp-dir.ts'
 import { describePeer, needs, program } from '../support/needs.ts'
 
 describePeer('an example under libfaketime', needs('faketime'), () => {
-  it('examples/pure-cluster runs for a year, with restarts and evictions', () => {
+  it('examples/pure-cluster runs for a year, with restarts, evictions and rotations', () => {
     const built = buildProgram(filesOf('examples/pure-cluster'))
     onTestFinished(() => rmSync(built, { recursive: true, force: true }))
     const command = [
