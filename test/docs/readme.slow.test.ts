@@ -30,7 +30,7 @@ describe('the README', () => {
   it('names calls that its import paths export', async () => {
     const { exports } = JSON.parse(readFileSync(resolve(ROOT, 'package.json'), 'utf8')) as { exports: object }
     const rows = [...README.matchAll(/^\|.+\| `leastwise\/([a-z]+)` \| (.+) \| (.+) \|$/gm)]
-    expect(rows).toHaveLength(5)
+    expect(rows).toHaveLength(8)
     const cells = rows.flatMap(([, name, pure, block]) => [
       [name, pure],
       [`${name}/node`, block],
