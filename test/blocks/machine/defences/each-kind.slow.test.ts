@@ -193,9 +193,9 @@ const PATIENCE = { timeout: 25_000, interval: 100 }
 /** A request can win a race against the cut of its connection, so one refusal proves little. */
 const REPETITIONS = 5
 
-describe('a node, a host and a service', requires('tmpfs'), () => {
-  for (const { name, needs = [], happen, exceptions } of SITUATIONS)
-    it(`is shut out after ${name}`, requires(...needs), async () => {
+for (const { name, needs = [], happen, exceptions } of SITUATIONS)
+  describe(`a suspect after ${name}`, requires('tmpfs', ...needs), () => {
+    it('is shut out of each cell that has no reason to differ', async () => {
       const opened = Promise.withResolvers<Scene>()
       await happen(async (layout = {}) => {
         const scene = await openScene(layout)
@@ -209,4 +209,4 @@ describe('a node, a host and a service', requires('tmpfs'), () => {
       await expect.poll(passingCells, PATIENCE).toEqual(exceptedCells)
       for (let round = 0; round < REPETITIONS; round += 1) expect(await passingCells()).toEqual(exceptedCells)
     })
-})
+  })
