@@ -66,6 +66,7 @@ async function keepServices(replica: Replica, count: number) {
   for (let index = 0; index < count; index += 1)
     renewals.keep(String(index), {
       signal: closing.signal,
+      released: closing.signal,
       onFiles: async (files) => {
         worker.bundles[index] = String(files['service-ca.pem'])
         worker.writeCount += 1
