@@ -1,6 +1,7 @@
 import type { Targets } from './target.ts'
 import { blockRequestTargets } from './targets/block-requests.ts'
 import { certificateTargets } from './targets/certificates.ts'
+import { clusterTargets } from './targets/cluster.ts'
 import { envelopeTargets } from './targets/envelope.ts'
 import { evictionTargets } from './targets/evictions.ts'
 import { journalTargets } from './targets/journal.ts'
@@ -25,4 +26,5 @@ export const SDK_TARGETS: Targets = {
   ...requestKeyTargets,
   ...blockRequestTargets,
   ...envelopeTargets,
+  ...clusterTargets,
 }

@@ -49,7 +49,8 @@ export function readInstant(call: string, options: { readonly now: Now }): numbe
   return now
 }
 
-const TEXT = textRule('a string that is not empty', (text) => text !== '')
+const isText = (text: string): boolean => text !== ''
+const TEXT = textRule('a string that is not empty', isText)
 
 const ROOT = recordOf<ClusterRoot>('the unchanged field of a result of issueRoot', {
   rootId: TEXT,
@@ -128,6 +129,8 @@ export function checkCluster(call: string, cluster: Cluster): void {
   if (!hasMatchingRoots(cluster)) throw new TypeError(`${call}: the roots of cluster must be ${UNDAMAGED}`)
 }
 
+const SHOWN: Rule = { expected: FROM_ISSUING, test: (shown) => shown === null || STRING.test(shown) }
+
 const COMMAND_RULES: CommandRules<ClusterCommand> = {
   'add-root': { clusterId: CLUSTER_ID, position: WHOLE_NUMBER, root: ROOT, unrecordedUntil: INSTANT },
   'record-certificate': {
@@ -135,14 +138,14 @@ const COMMAND_RULES: CommandRules<ClusterCommand> = {
     chain: TEXT,
     certificate: CERTIFICATE,
     isRotating: BOOLEAN,
-    shown: { expected: FROM_ISSUING, test: (shown) => shown === null || STRING.test(shown) },
+    shown: SHOWN,
   },
   confirm: {
     peer: recordOf('a result of peerOf, or of verifyPeer with the option digest', {
       nodeId: NODE_ID,
       fingerprint: TEXT,
     }),
-    receipt: textRule("the field receipt of the node's result of verifyEvictionList", TEXT.test),
+    receipt: textRule("the field receipt of the node's result of verifyEvictionList", isText),
   },
   evict: { nodeId: NODE_ID, now: INSTANT, mayBeUnknown: optional(BOOLEAN) },
   'finish-rotation': { now: INSTANT },

@@ -125,6 +125,8 @@ export async function verifyEvictionList(list: string, options: VerifyEvictionLi
   const clusterId = checked.clusterId as ClusterId
   const now = readInstant(call, checked)
   const trustedRoots = [...readRoots(checked.roots)]
+  // Without the known evictions, an older list would pass.
+  if (checked.receipt !== undefined) checkArgument(call, 'evictions', checked.evictions, KNOWN_EVICTIONS)
   const known = readKnown(checked.evictions)
 
   const bytes = decodeBase64(list)

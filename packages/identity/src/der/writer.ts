@@ -92,7 +92,7 @@ export const encodeSequence = (...parts: readonly Uint8Array[]): Uint8Array<Arra
   encodeElement(SEQUENCE, ...parts)
 
 /** False is never needed, because it is a default value, which DER omits. */
-export const TRUE: Uint8Array<ArrayBuffer> = encodeElement(BOOLEAN, Uint8Array.of(0xff))
+export const TRUE: Uint8Array<ArrayBuffer> = /* @__PURE__ */ encodeElement(BOOLEAN, /* @__PURE__ */ Uint8Array.of(0xff))
 
 /** Encodes a non-negative DER INTEGER. `bytes` is the number in big-endian order, without leading zero bytes. */
 export function encodeUnsigned(bytes: Uint8Array): Uint8Array<ArrayBuffer> {

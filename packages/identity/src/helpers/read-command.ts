@@ -18,7 +18,9 @@ export function readCommand<Command extends { readonly type: string }>(
   rules: NoInfer<CommandRules<Command>>,
 ): Command {
   const { type } = given
-  if (!Object.hasOwn(rules, type)) checkOneOf('the type of the command', type, Object.keys(rules))
+  // A list with one type would pass as a key, and then match no `case`.
+  if (typeof type !== 'string' || !Object.hasOwn(rules, type))
+    checkOneOf('the type of the command', type, Object.keys(rules))
   let command = given
   for (const [name, rule] of Object.entries(rules[type as Command['type']] as Readonly<Record<string, Rule>>)) {
     const value = given[name as keyof Command]

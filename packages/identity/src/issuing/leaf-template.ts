@@ -87,7 +87,7 @@ const USAGES = /* @__PURE__ */ encodeLeafUsages(SIGNING_AND_ENCRYPTING, [SERVER_
 /** The key usage is the first extension. Its headers and its critical flag take this many bytes. */
 const KEY_USAGE_AT = 14
 // `drawSerial` gives each serial number the length of this placeholder.
-const SERIAL = encodeUnsigned(new Uint8Array(SERIAL_BYTES).fill(1))
+const SERIAL = /* @__PURE__ */ encodeUnsigned(/* @__PURE__ */ new Uint8Array(SERIAL_BYTES).fill(1))
 const SERIAL_AT = VERSION_3.length + SERIAL.length - SERIAL_BYTES
 
 function compileLeaf(parts: IssuerParts, subject: LeafSubject, spiffeId?: SpiffeId): LeafTemplate {

@@ -27,7 +27,10 @@ import {
 import { IdentityError } from '../errors.ts'
 import type { RandomSource, Signer } from '../ports.ts'
 
-export const VERSION_3: Uint8Array<ArrayBuffer> = encodeElement(explicit(0), encodeUnsigned(Uint8Array.of(2)))
+export const VERSION_3: Uint8Array<ArrayBuffer> = /* @__PURE__ */ encodeElement(
+  /* @__PURE__ */ explicit(0),
+  /* @__PURE__ */ encodeUnsigned(/* @__PURE__ */ Uint8Array.of(2)),
+)
 
 /** All fields but the times and the serial number are already in DER. */
 interface NewCertificate extends Validity {
@@ -105,7 +108,10 @@ export const encodeCritical = (oid: string, value: Uint8Array): Uint8Array<Array
 
 // A key usage has two bytes: the count of unused bits, and the bits.
 /** keyCertSign and cRLSign, with the header of their BIT STRING. */
-export const CA_KEY_USAGE: Uint8Array<ArrayBuffer> = encodeElement(BIT_STRING, Uint8Array.of(1, 0x06))
+export const CA_KEY_USAGE: Uint8Array<ArrayBuffer> = /* @__PURE__ */ encodeElement(
+  BIT_STRING,
+  /* @__PURE__ */ Uint8Array.of(1, 0x06),
+)
 /** Only digitalSignature. */
 export const SIGNING_ALONE: Uint8Array = /* @__PURE__ */ Uint8Array.of(7, 0x80)
 
