@@ -2,8 +2,8 @@ import { listSecrets } from 'leastwise/secrets'
 import { expect, it } from 'vitest'
 import { snapshotOfSecrets } from '../../../../blocks/server/src/secrets/secrets-snapshot.ts'
 import {
+  decideReach,
   decideSecrets,
-  decideZones,
   evolveSecrets,
   INITIAL_SECRETS,
   type SecretsState,
@@ -55,7 +55,7 @@ it('a snapshot of several pieces has the current secrets, zones and grants, and 
   const grant = { type: 'grant', taskId: 'job', nodeId: 'n', references: [] } as const
   apply(decideSecrets(state, [grant]))
   apply(decideSecrets(state, [{ type: 'release', taskId: 'job' }, grant]))
-  apply(decideZones(state, 'a', ['pay']))
+  apply(decideReach(state, 'a', 'zones', ['pay']))
   apply(decideSecrets(state, [{ type: 'remove', id: 'b' }]))
   expect(JSON.stringify(eventsOf(state))).not.toContain(btoa('bbbbbb'))
 })
