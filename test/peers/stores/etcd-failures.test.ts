@@ -7,7 +7,7 @@ import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
 import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
 import { type EtcdClient, etcdStore } from 'leastwise/stores'
 import { generateUnlockKey, openJoinTokens } from 'leastwise/tokens/node'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { closedAtEnd } from '../../blocks/machine/support.ts'
 import { LACK_FOR_ETCD, startEtcd } from '../support/etcd-cluster.ts'
 import { freePort } from '../support/free-port.ts'
@@ -84,7 +84,7 @@ describePeer('the blocks on three members of etcd', LACK_FOR_ETCD, () => {
 
     etcd.isolate(0)
     healthyPort = secondPort!
-    await expect.poll(async () => await secrets.put('after', 'value'), { timeout: 40_000 }).toBeDefined()
+    await vi.waitFor(async () => await secrets.put('after', 'value'), { timeout: 40_000 })
     expect(await names()).toEqual(['after'])
   })
 
