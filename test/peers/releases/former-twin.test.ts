@@ -14,6 +14,6 @@ describePeer('a worker and a server of the last release', lacksFormerRelease(), 
     const directory = join(tempDir(), 'former')
     await installProject(directory, [], await formerRelease())
     const former = createRequire(join(directory, 'package.json'))('leastwise/secrets/node') as Release
-    expect(await compareTwins({ ...former, linkVersion: 1 })).toEqual(expect.arrayContaining(CASES))
+    expect(await compareTwins({ ...former, linkVersion: 2 })).toEqual(expect.arrayContaining(CASES))
   })
 })
