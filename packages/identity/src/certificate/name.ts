@@ -184,12 +184,13 @@ export function holderOf({ attributes }: DistinguishedName): Holder | null {
 type OwnType = typeof ORGANIZATION | typeof ORGANIZATIONAL_UNIT | typeof COMMON_NAME | typeof LOCALITY
 
 // Each certificate with a SPIFFE ID encodes its subject anew, so the types are encoded only once.
-const TYPES = {
-  [ORGANIZATION]: /* @__PURE__ */ encodeOid(ORGANIZATION),
-  [ORGANIZATIONAL_UNIT]: /* @__PURE__ */ encodeOid(ORGANIZATIONAL_UNIT),
-  [COMMON_NAME]: /* @__PURE__ */ encodeOid(COMMON_NAME),
-  [LOCALITY]: /* @__PURE__ */ encodeOid(LOCALITY),
-}
+const encodeTypes = () => ({
+  [ORGANIZATION]: encodeOid(ORGANIZATION),
+  [ORGANIZATIONAL_UNIT]: encodeOid(ORGANIZATIONAL_UNIT),
+  [COMMON_NAME]: encodeOid(COMMON_NAME),
+  [LOCALITY]: encodeOid(LOCALITY),
+})
+const TYPES = /* @__PURE__ */ encodeTypes()
 
 /** Encodes a name. It uses PrintableString, as Docker's managers do. */
 export function nameOf(

@@ -34,7 +34,8 @@ export interface ServiceCertificateGrant {
   readonly lifetimeMs?: number
 }
 
-// Limit: lifetime of a certificate of `issueServiceCertificate`. Beyond it: `TypeError`.
+// Limit: lifetime of a certificate of `issueServiceCertificate`. Allowed: 10 seconds to `MAX_SERVICE_LIFETIME_MS`.
+// Beyond it: `TypeError`.
 const MAX_SERVICE_LIFETIME_MS = 3_600_000
 
 const SERVICE_GRANT: Rules<ServiceCertificateGrant> = {

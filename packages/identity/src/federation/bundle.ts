@@ -85,7 +85,7 @@ const malformed = (problem: string, options?: ErrorOptions): IdentityError =>
     options,
   )
 
-const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const utf8 = /* @__PURE__ */ new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 function textOf(document: string | Uint8Array): string {
   if (document.length > MAX_SPIFFE_BUNDLE_BYTES) {

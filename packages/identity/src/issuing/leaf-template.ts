@@ -88,7 +88,6 @@ const USAGES = /* @__PURE__ */ encodeLeafUsages(SIGNING_AND_ENCRYPTING, [SERVER_
 const KEY_USAGE_AT = 14
 // `drawSerial` gives each serial number the length of this placeholder.
 const SERIAL = /* @__PURE__ */ encodeUnsigned(/* @__PURE__ */ new Uint8Array(SERIAL_BYTES).fill(1))
-const SERIAL_AT = VERSION_3.length + SERIAL.length - SERIAL_BYTES
 
 function compileLeaf(parts: IssuerParts, subject: LeafSubject, spiffeId?: SpiffeId): LeafTemplate {
   const { algorithmDer, authorityKeyId, issuer, nameConstraints } = parts
@@ -148,7 +147,8 @@ export function encodeLeaf(template: LeafTemplate, parts: LeafParts): Uint8Array
   const out = allocate(elementLength(length))
   const headAt = writeHeader(out, 0, SEQUENCE, length)
   let at = writeBytes(out, headAt, head)
-  writeBytes(out, headAt + SERIAL_AT, parts.serial)
+  const serialEnd = headAt + VERSION_3.length + SERIAL.length
+  writeBytes(out, serialEnd - SERIAL_BYTES, parts.serial)
   at = writeBytes(out, at, validity)
   at = writeBytes(out, at, subject)
   writeText(out, at - NODE_ID_LENGTH, parts.nodeId)

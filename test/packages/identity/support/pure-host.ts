@@ -27,8 +27,9 @@ export class PureHost {
   now = START
   cluster = initial
 
-  static async found(): Promise<PureHost> {
+  static async found(now = START): Promise<PureHost> {
     const host = new PureHost()
+    host.now = now
     host.run(await id.issueRoot(initial, host.keys, { ...host.ports, clusterId: host.clusterId }))
     return host
   }
