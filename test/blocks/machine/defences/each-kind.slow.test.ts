@@ -15,7 +15,7 @@ type Exceptions = Readonly<Record<string, readonly Cell[]>>
 
 interface Situation {
   readonly name: string
-  readonly needs?: Parameters<typeof requires>
+  readonly needs?: readonly 'mount'[]
   /** Opens a scene with `open`, and lets the event happen. */
   readonly happen: (open: (layout?: Layout) => Promise<Scene>) => Promise<unknown>
   readonly exceptions: Exceptions
