@@ -12,7 +12,7 @@ const { decide, evolve } = clusterRegistry
 const { now, state, events, node, list } = readClusterSample()
 
 /** A `TypeError` of the runtime has other words, and means that a check is missing. */
-const isRefusal = (error: Error): boolean => error instanceof TypeError && / must be /.test(error.message)
+const isRefusal = (error: Error): boolean => error instanceof TypeError && error.message.includes(' must be ')
 
 /** Whatever the registry has accepted, its next state must be readable again. */
 function checkUsable(cluster: Cluster): void {

@@ -106,7 +106,10 @@ export class ClusterHistory {
   }
 
   async #poll(member: Member, isReliable = false): Promise<void> {
-    const send = isReliable ? this.log.commit.bind(this.log) : this.log.propose.bind(this.log)
+    const send = async (command: id.ClusterCommand, onCommit?: () => void): Promise<void> => {
+      if (isReliable) await this.log.commit(command, onCommit)
+      else this.log.propose(command, onCommit)
+    }
     const peer = await id.verifyPeer(member.chain, { ...this.#ports, ...this.log.newest.trust })
     await send({ type: 'confirm', peer, receipt: member.trust.receipt })
     await this.#offerList(member, isReliable)
