@@ -130,3 +130,24 @@ it('confirm refuses a peer without a fingerprint, and a missing receipt', async 
   expect(() => decide(cluster, { type: 'confirm', peer: unproven, receipt: 'none' })).toThrow('digest')
   expect(() => decide(cluster, { type: 'confirm', peer, receipt: '' })).toThrow('verifyEvictionList')
 })
+
+it('an event whose evictions are no array is refused', () => {
+  const event = host.events.find((one) => one.type === 'node-evicted')!
+  const evictions = Object.assign(new Set(event.evictions), { 0: event.evictions[0] })
+  expect(() => evolve(cluster, { ...event, evictions: evictions as never })).toThrow(TypeError)
+})
+
+it('no zone is decided while each object inherits one', async () => {
+  const join = await host.sign({ nodeId: newId(), role: 'worker' })
+  const { chain, serviceRoots } = await host.service(node)
+  const options = { ...ports, ...host.cluster.trust, serviceRoots, service: 'web' }
+  let verification: Promise<unknown>
+  Reflect.set(Object.prototype, 'zone', 'pay')
+  try {
+    expect(() => decide(host.cluster, join)).toThrow('Object.prototype.zone')
+    verification = id.verifyService(chain, options)
+  } finally {
+    Reflect.deleteProperty(Object.prototype, 'zone')
+  }
+  await expect(verification).rejects.toThrow('Object.prototype.zone')
+})

@@ -179,6 +179,7 @@ describe('a node', () => {
       ['ROTATION_TARGET_UNFIT', await sign(foreignRoots)],
     ] as const
     for (const [code, list] of refusals) await expect(host.take(node, list)).rejects.toThrowCode(code)
+    await expect(host.take(node, '{}')).rejects.toThrow('is not base64')
     await host.take(node, await sign([]))
   })
 })

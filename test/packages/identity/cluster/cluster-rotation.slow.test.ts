@@ -127,6 +127,17 @@ describe('a new root', () => {
     await expect(id.issueRoot(cluster, [...keys, createNodeKey()], again)).rejects.toThrowCode('ROTATION_TARGET_UNFIT')
   })
 
+  it('is refused if it has expired, or if the old key signs wrongly', async () => {
+    const { cluster, keys, ports } = await PureHost.found()
+    const key = createNodeKey()
+    const root = (await id.selfSignedRoot(key, { ...ports, commonName: 'second', lifetimeMs: DAY_MS })).pem
+    const tooLate = { ...ports, root, now: START + 2 * DAY_MS }
+    await expect(id.issueRoot(cluster, [...keys, key], tooLate)).rejects.toThrowCode('TRUST_BUNDLE_ROOT_INVALID')
+    const { keyType, publicKey } = keys[0]!
+    const wrongKey = { keyType, publicKey, sign: (data: Uint8Array<ArrayBuffer>) => key.sign(data) }
+    await expect(id.issueRoot(cluster, [wrongKey, key], ports)).rejects.toThrowCode('ROTATION_TARGET_UNFIT')
+  })
+
   it('may be given, with its key at any place', async () => {
     const host = await PureHost.found()
     const node = await host.join()
