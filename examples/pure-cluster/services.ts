@@ -1,5 +1,5 @@
 // On a worker: keeps the three files that `openService` reads, in one directory for each task with a service.
-import type { Trust } from 'leastwise/identity'
+import type { ClusterTrust } from 'leastwise/identity'
 import { deliver, planDelivery, withdraw } from 'leastwise/secrets'
 import { chooseTmpfs } from 'leastwise/secrets/node'
 import { createKeyAndCsr, renewalTimeOf } from './io.js'
@@ -27,7 +27,7 @@ export function keepServices(nodeId: string, call: (path: string, body: object) 
   const mount = chooseTmpfs({ name: `${nodeId}-services` })
   const services = new Map<string, Service>()
 
-  async function renewIfDue({ taskId, service: name }: Grant, trust: Trust): Promise<void> {
+  async function renewIfDue({ taskId, service: name }: Grant, trust: ClusterTrust): Promise<void> {
     const service = services.get(taskId)
     if (service?.name === name && service.nodeRoots === trust.roots && Date.now() < service.renewAt) return
     const { privateKey, csr } = await createKeyAndCsr()
@@ -41,7 +41,7 @@ export function keepServices(nodeId: string, call: (path: string, body: object) 
     })
   }
 
-  async function writeIfChanged(taskId: string, { evictions }: Trust, isPresent: boolean): Promise<void> {
+  async function writeIfChanged(taskId: string, { evictions }: ClusterTrust, isPresent: boolean): Promise<void> {
     const service = services.get(taskId)
     if (service === undefined || (isPresent && service.writtenSequence === evictions.sequence)) return
     const contents = new Map([
@@ -59,7 +59,7 @@ export function keepServices(nodeId: string, call: (path: string, body: object) 
     for (const taskId of await mount.list()) if (!taskIds.includes(taskId)) await withdraw(mount, taskId)
   }
 
-  async function update(grants: readonly Grant[], trust: Trust): Promise<void> {
+  async function update(grants: readonly Grant[], trust: ClusterTrust): Promise<void> {
     await removeOthers(grants.map((grant) => grant.taskId))
     const present = await mount.list()
     for (const grant of grants) {

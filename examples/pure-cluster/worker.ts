@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { type NodeTrust, verifyEvictionList } from 'leastwise/identity'
+import { type ReceivedTrust, verifyEvictionList } from 'leastwise/identity'
 import { anonymousContextOptions, clientContextOptions, systemPorts } from 'leastwise/identity/node'
 import { createHold, decodeAssignmentSet, deliver, type GrantedTask, planDelivery, withdraw } from 'leastwise/secrets'
 import { chooseTmpfs } from 'leastwise/secrets/node'
@@ -13,7 +13,7 @@ interface Identity {
   readonly certificateChain: string
   readonly trustBundle: string
   /** The result of the last eviction list. */
-  readonly trust?: NodeTrust
+  readonly trust?: ReceivedTrust
 }
 
 async function join(url: string, token: string): Promise<Identity> {

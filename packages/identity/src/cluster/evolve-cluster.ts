@@ -8,16 +8,16 @@ import type { ClusterEvent, EventOf } from './cluster-commands.ts'
 import { type Cluster, isEvictedFrom, issuingRootOf, lastExpiryOf } from './cluster-state.ts'
 import { isRememberedAt } from './node-rules.ts'
 
-type ClusterTrust = Cluster['trust']
+type ServerTrust = Cluster['trust']
 
 /** Raises the number of the list to at least the time, so that a restored registry does not repeat a number. */
-function renumbered(trust: ClusterTrust, at: number): ClusterTrust {
+function renumbered(trust: ServerTrust, at: number): ServerTrust {
   const sequence = Math.max(trust.evictions.sequence, Math.floor(at))
   return { ...trust, evictions: { ...trust.evictions, sequence } }
 }
 
 /** A list with other content needs a higher number, whatever the clock says. */
-const withNextNumber = (trust: ClusterTrust, at: number): ClusterTrust =>
+const withNextNumber = (trust: ServerTrust, at: number): ServerTrust =>
   renumbered(trust, Math.max(at, trust.evictions.sequence + 1))
 
 function withRoot(cluster: Cluster, { clusterId, position, root, unrecordedUntil }: EventOf<'root-added'>): Cluster {

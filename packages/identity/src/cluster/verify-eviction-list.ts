@@ -32,10 +32,10 @@ import type { SignatureVerifier } from '../ports.ts'
 import { formatCertificateChain } from '../verifying/chain.ts'
 import { readRoots } from '../verifying/given-trust.ts'
 import { readInstant } from './cluster-checks.ts'
-import type { Trust } from './cluster-state.ts'
+import type { ClusterTrust } from './cluster-state.ts'
 
 /** Whom a node trusts. It is plain JSON. */
-export interface NodeTrust extends Trust {
+export interface ReceivedTrust extends ClusterTrust {
   readonly evictions: ListedEvictions
   /** Tells the server which root this node has stored. Send it with each poll, for the command `confirm`. */
   readonly receipt: string
@@ -117,7 +117,7 @@ function evictionsAfterList(known: ListedEvictions, head: ListHead, listed: read
  * await assert.rejects(id.verifyEvictionList(oldList, { ...ports, ...trust }), { code: 'EVICTION_LIST_ROLLED_BACK' })
  * ```
  */
-export async function verifyEvictionList(list: string, options: VerifyEvictionListOptions): Promise<NodeTrust> {
+export async function verifyEvictionList(list: string, options: VerifyEvictionListOptions): Promise<ReceivedTrust> {
   const call = 'verifyEvictionList'
   checkArgument(call, 'list', list, STRING)
   const checked = readPureOptions(call, options, VERIFY_OPTIONS)

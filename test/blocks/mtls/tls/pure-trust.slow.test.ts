@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { type ConnectionOptions, connect, createServer, type TLSSocket, type TlsOptions } from 'node:tls'
-import { createCsr, issueServiceCertificate, type Role, type Trust } from 'leastwise/identity'
+import { type ClusterTrust, createCsr, issueServiceCertificate, type Role } from 'leastwise/identity'
 import * as node from 'leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { newId, PureHost } from '../../../packages/identity/support/pure-host.ts'
@@ -66,7 +66,7 @@ async function exchange(
 it.each([
   ['the server', host.cluster.trust],
   ['a node', observer.trust],
-])('both ends refuse an evicted node with the trust of %s', async (_owner, trust: Trust) => {
+])('both ends refuse an evicted node with the trust of %s', async (_owner, trust: ClusterTrust) => {
   const nameCaller = (socket: TLSSocket) => node.peerOf(socket, { ...trust, now: Date.now })?.nodeId
   const callManager = ({ tls }: typeof worker) =>
     exchange(node.serverContextOptions(manager.tls), node.clientContextOptions(tls), nameCaller)

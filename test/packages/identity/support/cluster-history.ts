@@ -69,7 +69,7 @@ export class ClusterHistory {
     return this.#now + this.#dice.pick(CLOCK_ERRORS_MS)
   }
 
-  #verify(chain: string, trust: id.Trust): Promise<id.PeerIdentity | string> {
+  #verify(chain: string, trust: id.ClusterTrust): Promise<id.PeerIdentity | string> {
     // A stale list refuses each worker, which would hide a wrong root or a lost eviction.
     const evictions = { ...trust.evictions, validUntil: this.#now }
     return orCode(id.verifyPeer(chain, { ...this.#ports, ...trust, evictions }))

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { Cluster, ClusterEvent, NodeTrust } from 'leastwise/identity'
+import type { Cluster, ClusterEvent, ReceivedTrust } from 'leastwise/identity'
 
 /** A cluster during its second rotation. The first one has followed a leak. */
 interface ClusterSample {
@@ -9,7 +9,7 @@ interface ClusterSample {
   readonly events: readonly ClusterEvent[]
   readonly state: Cluster
   /** The only node. Its trust is from before the second rotation. */
-  readonly node: { readonly chain: string; readonly trust: NodeTrust }
+  readonly node: { readonly chain: string; readonly trust: ReceivedTrust }
   /** The list of `state`. */
   readonly list: string
   readonly evictedChain: string

@@ -16,7 +16,7 @@ export interface Machine {
   readonly nodeId: string
   readonly grant: id.NodeCertificateGrant
   chain: string
-  trust: id.NodeTrust
+  trust: id.ReceivedTrust
 }
 
 export class PureHost {
@@ -67,7 +67,7 @@ export class PureHost {
     return (await id.issueCertificate(authority, await newCsr(), terms, this.ports)).pem
   }
 
-  verify(chain: string, trust: id.Trust = this.cluster.trust): Promise<id.PeerIdentity> {
+  verify(chain: string, trust: id.ClusterTrust = this.cluster.trust): Promise<id.PeerIdentity> {
     return id.verifyPeer(chain, { ...this.ports, ...trust })
   }
 
