@@ -1,11 +1,11 @@
 import 'reflect-metadata'
 import { X509Crl } from '@peculiar/x509'
 import * as id from 'leastwise/identity'
-import { createNodeKey } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { encodeEviction } from '../../../../packages/identity/src/eviction/eviction-codec.ts'
 import { encodeListRoots } from '../../../../packages/identity/src/eviction-list/list-roots.ts'
 import { signList } from '../../../../packages/identity/src/eviction-list/signed-list.ts'
+import { createNodeKey } from '../../../../packages/identity/src/node/signer.ts'
 import { DAY_MS, HOUR_MS, newId, PureHost, START } from '../support/pure-host.ts'
 
 async function listedIds(host: PureHost): Promise<readonly string[]> {

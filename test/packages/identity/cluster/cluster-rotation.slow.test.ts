@@ -1,6 +1,6 @@
 import * as id from 'leastwise/identity'
-import { createNodeKey } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
+import { createNodeKey } from '../../../../packages/identity/src/node/signer.ts'
 import { DAY_MS, evolve, initial, newId, PureHost, START } from '../support/pure-host.ts'
 
 describe('a rotation', () => {

@@ -1,7 +1,7 @@
 // Hosts store the state and the events of `clusterRegistry`, and nodes store their trust. Each later release reads these.
 import * as id from 'leastwise/identity'
-import { openSigner } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
+import { openSigner } from '../../../../packages/identity/src/node/signer.ts'
 import { readClusterSample } from '../support/cluster-sample.ts'
 import { evolve, initial, PureHost } from '../support/pure-host.ts'
 

@@ -1,8 +1,9 @@
 // One random history of a pure cluster: what its operator, its machines and the thief of a root do, and what must hold.
 import * as id from 'leastwise/identity'
-import { createNodeKey, systemPorts } from 'leastwise/identity/node'
 import { createId } from 'leastwise/tokens'
 import { expect } from 'vitest'
+import { createNodeKey } from '../../../../packages/identity/src/node/signer.ts'
+import { systemPorts } from '../../../../packages/identity/src/node/system-ports.ts'
 import { Dice } from '../../../support/dice.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { DAY_MS, HOUR_MS, type Machine, newCsr, START, throughJson } from './pure-host.ts'

@@ -1,7 +1,8 @@
 // A host of the pure functions with one state and a clock that the test moves. Each command and event passes through JSON.
 import * as id from 'leastwise/identity'
-import { createNodeKey, systemPorts } from 'leastwise/identity/node'
 import { createId } from 'leastwise/tokens'
+import { createNodeKey } from '../../../../packages/identity/src/node/signer.ts'
+import { systemPorts } from '../../../../packages/identity/src/node/system-ports.ts'
 
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS
