@@ -134,7 +134,7 @@ describe('a new root', () => {
     const tooLate = { ...ports, root, now: START + 2 * DAY_MS }
     await expect(id.issueRoot(cluster, [...keys, key], tooLate)).rejects.toThrowCode('TRUST_BUNDLE_ROOT_INVALID')
     const { keyType, publicKey } = keys[0]!
-    const wrongKey = { keyType, publicKey, sign: (data: Uint8Array<ArrayBuffer>) => key.sign(data) }
+    const wrongKey = { keyType, publicKey, sign: (data: Uint8Array) => key.sign(data) }
     await expect(id.issueRoot(cluster, [wrongKey, key], ports)).rejects.toThrowCode('ROTATION_TARGET_UNFIT')
   })
 

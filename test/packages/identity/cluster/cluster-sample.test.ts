@@ -1,4 +1,5 @@
 // Hosts store the state and the events of `clusterRegistry`, and nodes store their trust. Each later release reads these.
+import { createPrivateKey } from 'node:crypto'
 import * as id from 'leastwise/identity'
 import { expect, it } from 'vitest'
 import { openSigner } from '../../../../packages/identity/src/node/signer.ts'
@@ -15,7 +16,11 @@ it('a host and its node go on from the stored state and the stored trust', async
   const host = new PureHost()
   host.now = sample.now
   host.cluster = sample.state
-  host.keys.splice(0, 1, ...sample.keys.map((key) => openSigner(key)))
+  host.keys.splice(
+    0,
+    1,
+    ...sample.keys.map((key) => openSigner(createPrivateKey(key).export({ format: 'der', type: 'pkcs8' }))),
+  )
   const peer = await host.verify(sample.node.chain)
   const node = { ...sample.node, nodeId: peer.nodeId, grant: peer }
   expect(id.clusterNodes(host.cluster, host.ports)).toMatchObject([{ zone: 'pay', delaysRotation: true }])
