@@ -37,7 +37,7 @@ export interface RunningJoins {
 
 type TokenChecks = Pick<RunningJoin, 'checkToken' | 'syncTokens'>
 
-const NO_CHECKS: TokenChecks = { checkToken: () => undefined, syncTokens: async () => await Promise.resolve() }
+const NO_CHECKS: TokenChecks = { checkToken: () => undefined, syncTokens: async () => undefined }
 
 function checkNotRevoked(tokens: OpenTokens, tokenId: string): void {
   if (tokens.isRevoked(tokenId))
