@@ -35,7 +35,7 @@ import { type Csr, createCsr } from '@leastwise/identity/request/csr.ts'
 import { formatCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import type { CaState, StoredRoot } from './ca-events.ts'
 import { type CaRootOptions, isKeyFile, type NewRoot, openGivenKey, readIntermediates, readRoot } from './ca-root.ts'
-import { MIN_CA_LIFETIME_MS } from './grant.ts'
+import { MIN_CA_LIFETIME_MS } from './ca-settings.ts'
 
 /** An external CA gets this long for one certificate. */
 const EXTERNAL_TIMEOUT_MS = 30_000

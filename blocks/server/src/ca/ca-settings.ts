@@ -5,6 +5,11 @@ import { readField } from '@leastwise/base'
 import { DEFAULT_LIFETIME_MS } from '@leastwise/identity/issuing/lifetime.ts'
 import { DEFAULT_RECOVERY_GRACE_MS } from '@leastwise/membership/recovery/recoveries.ts'
 
+/** A node renews at half of the lifetime, and at most once in five seconds. */
+// Limit: lifetime of a node's certificate from `openCa`. Allowed: at least `MIN_CA_LIFETIME_MS`; 90 days unless set.
+// Beyond it: `LIFETIME_TOO_SHORT`.
+export const MIN_CA_LIFETIME_MS = 10_000
+
 export interface CaSettings {
   readonly lifetimeMs: number
   readonly graceMs: number

@@ -12,12 +12,8 @@ import {
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { NODE_ID, ROLE, ZONE } from '@leastwise/identity/helpers/rules.ts'
 import type { ShownToCa } from './ca-restore-warning.ts'
+import { MIN_CA_LIFETIME_MS } from './ca-settings.ts'
 import type { CaGrant } from './ca-types.ts'
-
-/** A node renews at half of the lifetime, and at most once in five seconds. */
-// Limit: lifetime of a node's certificate from `openCa`. Allowed: at least `MIN_CA_LIFETIME_MS`; 90 days unless set.
-// Beyond it: `LIFETIME_TOO_SHORT`.
-export const MIN_CA_LIFETIME_MS = 10_000
 
 export function checkLifetime(lifetimeMs: number): void {
   if (lifetimeMs < MIN_CA_LIFETIME_MS)
