@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer, type TLSSocket } from 'node:tls'
-import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { inCluster } from '@leastwise/identity/verifying/authorizer.ts'
 import {
   clientContextOptions,

@@ -2,9 +2,9 @@
 // file only reads that name, and verifies no signature.
 
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
-import { readNodeNames } from '@leastwise/identity/certificate/node-names.ts'
-import type { Zone } from '@leastwise/identity/certificate/zone.ts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/names/node-identity.ts'
+import { readNodeNames } from '@leastwise/identity/certificate/names/node-names.ts'
+import type { Zone } from '@leastwise/identity/certificate/names/zone.ts'
 
 /** Returns the zone in the certificate of a node, as fields to spread. They are empty for a node without a zone. */
 export function certifiedZone({ dnsNames, subject }: Certificate): { readonly zone?: Zone } {

@@ -2,9 +2,9 @@
 // carries key links: signatures by which each of its keys has named the next. `ca/ca-renew.ts` verifies them.
 
 import { RETURN_CLAIM } from '@leastwise/base'
-import { UTF8_STRING } from '@leastwise/identity/der/tags.ts'
+import { type Csr, signCsr } from '@leastwise/identity/certificate/csr.ts'
+import { UTF8_STRING } from '@leastwise/identity/encoding/der/tags.ts'
 import type { Signer } from '@leastwise/identity/ports.ts'
-import { type Csr, signCsr } from '@leastwise/identity/request/csr.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 
 // Specification: request of an expired node

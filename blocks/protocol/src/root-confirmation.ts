@@ -2,9 +2,9 @@
 // old root, which would otherwise lock the machine out. The confirmation is a certificate request with a special
 // subject, so that it travels through the application's route for renewals.
 
-import { PRINTABLE_STRING } from '@leastwise/identity/der/tags.ts'
+import { type Csr, signCsr } from '@leastwise/identity/certificate/csr.ts'
+import { PRINTABLE_STRING } from '@leastwise/identity/encoding/der/tags.ts'
 import type { Signer } from '@leastwise/identity/ports.ts'
-import { type Csr, signCsr } from '@leastwise/identity/request/csr.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 
 // Specification: confirmation of a root

@@ -1,6 +1,6 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { parseCertificateChain } from 'leastwise/identity/parts'
 import type { NodeCredentials } from 'leastwise/swarm'
 import { openManagerLink } from 'leastwise/swarm/node'

@@ -9,7 +9,7 @@ import {
 import { mayRenew } from '../../../blocks/membership/src/membership/member-authorizer.ts'
 import { nodeOf } from '../../../blocks/membership/src/membership/membership-state.ts'
 import { rotationRootsOf, trustBundleOf } from '../../../blocks/membership/src/rotation/bundles.ts'
-import { retryDelay } from '../../../packages/identity/src/renewal/renewal-schedule.ts'
+import { retryDelay } from '../../../packages/identity/src/issuing/renewal-schedule.ts'
 import { testNodeId } from '../../../test/support/test-authority.ts'
 import { observePresented } from '../../packages/swarm/src/phased-rotation/observe.ts'
 import { fetchList } from './evicting.ts'

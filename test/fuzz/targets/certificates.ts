@@ -4,6 +4,9 @@ import { createPublicKey, X509Certificate } from 'node:crypto'
 import * as peculiar from '@peculiar/x509'
 import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certificate/algorithms.ts'
 import { type Certificate, parseCertificate } from '../../../packages/identity/src/certificate/certificate.ts'
+import { parseCertificateChain } from '../../../packages/identity/src/certificate/chain.ts'
+import { parseCsr, verifyCsr } from '../../../packages/identity/src/certificate/csr.ts'
+import { parseTrustBundle } from '../../../packages/identity/src/certificate/trust-bundle.ts'
 import {
   encodeElement,
   encodeOctets,
@@ -11,14 +14,11 @@ import {
   encodeSequence,
   encodeSigned,
   encodeText,
-} from '../../../packages/identity/src/der/writer.ts'
+} from '../../../packages/identity/src/encoding/der/writer.ts'
+import { pemInFile } from '../../../packages/identity/src/encoding/pem-file.ts'
 import { systemVerifier as verifier } from '../../../packages/identity/src/node/signer.ts'
-import { pemInFile } from '../../../packages/identity/src/pem/pem-file.ts'
-import { parseCsr, verifyCsr } from '../../../packages/identity/src/request/csr.ts'
-import { parseCertificateChain } from '../../../packages/identity/src/verifying/chain.ts'
-import { parseTrustBundle } from '../../../packages/identity/src/verifying/trust-bundle.ts'
-import { verifyPeerSync } from '../../../packages/identity/src/verifying/verify.ts'
 import { verifyPathSync } from '../../../packages/identity/src/verifying/verify-path.ts'
+import { verifyPeerSync } from '../../../packages/identity/src/verifying/verify-peer.ts'
 import * as forged from '../../packages/identity/support/forge.ts'
 import { splitDer } from '../mutate.ts'
 import { CLUSTER_ID, certify, certifyManager, fixedSigner, type Holder, NOW, ROOT } from '../pki.ts'

@@ -1,9 +1,9 @@
 import { createPublicKey } from 'node:crypto'
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { parseCsr } from '@leastwise/identity/certificate/csr.ts'
 import { openSigner } from '@leastwise/identity/node/given-key.ts'
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { parseCsr } from '@leastwise/identity/request/csr.ts'
 import {
   type Certificate,
   createCsr,
@@ -16,7 +16,7 @@ import {
 } from 'leastwise/identity'
 import { createRoot } from 'leastwise/identity/x509'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { parseNodeSubject } from '../../../packages/identity/src/certificate/node-identity.ts'
+import { parseNodeSubject } from '../../../packages/identity/src/certificate/names/node-identity.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 
 // Caches, lazy fields and templates must never change a result. These tests cover the cases in which they could.

@@ -1,5 +1,5 @@
-import { parseIpAddress } from '@leastwise/identity/address/parse.ts'
-import { isDnsName } from '@leastwise/identity/certificate/certified-names.ts'
+import { isDnsName } from '@leastwise/identity/certificate/names/certified-names.ts'
+import { parseIpAddress } from '@leastwise/identity/encoding/ip-address.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 
 declare const cfsslUrl: unique symbol

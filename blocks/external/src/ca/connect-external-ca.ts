@@ -11,7 +11,7 @@ import {
   STRING,
 } from '@leastwise/base'
 import { type Certificate, withFields } from '@leastwise/identity/certificate/certificate.ts'
-import { CERTIFICATES } from '@leastwise/identity/helpers/rules.ts'
+import { CERTIFICATES } from '@leastwise/identity/certificate/option-rules.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import { followRenewals } from '@leastwise/mtls/follow-renewals.ts'
 import { parseCfsslUrl } from './cfssl-url.ts'

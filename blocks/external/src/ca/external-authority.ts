@@ -17,17 +17,22 @@ import {
   toCertificate,
   withFields,
 } from '@leastwise/identity/certificate/certificate.ts'
+import { type Csr, createCsr, toCsr, verifyCsr } from '@leastwise/identity/certificate/csr.ts'
 import { maySign } from '@leastwise/identity/certificate/issuer-rules.ts'
+import { LIST, MILLISECONDS, ROOTS, SIGNAL } from '@leastwise/identity/certificate/option-rules.ts'
 import type { Validity } from '@leastwise/identity/certificate/validity.ts'
-import { explicit } from '@leastwise/identity/der/tags.ts'
-import { encodeBitString, encodeElement, encodeSequence, encodeUnsigned } from '@leastwise/identity/der/writer.ts'
+import { inWords } from '@leastwise/identity/duration.ts'
+import { explicit } from '@leastwise/identity/encoding/der/tags.ts'
+import {
+  encodeBitString,
+  encodeElement,
+  encodeSequence,
+  encodeUnsigned,
+} from '@leastwise/identity/encoding/der/writer.ts'
+import { formatPem } from '@leastwise/identity/encoding/pem.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { inWords } from '@leastwise/identity/helpers/duration.ts'
-import { LIST, MILLISECONDS, ROOTS, SIGNAL } from '@leastwise/identity/helpers/rules.ts'
 import { askedValidity, type Grant } from '@leastwise/identity/issuing/grant.ts'
-import { formatPem } from '@leastwise/identity/pem/pem.ts'
 import type { SignatureVerifier, Signer } from '@leastwise/identity/ports.ts'
-import { type Csr, createCsr, toCsr, verifyCsr } from '@leastwise/identity/request/csr.ts'
 import { OPERATOR_GRANT, type OperatorGrant, operatorValidity } from '@leastwise/membership/operator/issue-operator.ts'
 import { OPERATOR_UNIT } from '@leastwise/membership/operator/operator-identity.ts'
 import { askInOrder, askOne, type Servers } from './ask.ts'

@@ -1,4 +1,4 @@
-import { nodeNames as namesIn, nodeDomain } from '@leastwise/identity/certificate/node-names.ts'
+import { nodeNames as namesIn, nodeDomain } from '@leastwise/identity/certificate/names/node-names.ts'
 import type { LeafSubject } from '@leastwise/identity/issuing/leaf-template.ts'
 
 /**

@@ -1,11 +1,11 @@
 import { DIGEST, RANDOM, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import { MILLISECONDS, SIGNAL } from '@leastwise/identity/helpers/rules.ts'
+import type { Csr } from '@leastwise/identity/certificate/csr.ts'
+import { MILLISECONDS, SIGNAL } from '@leastwise/identity/certificate/option-rules.ts'
 import type { Authority } from '@leastwise/identity/issuing/authority.ts'
 import type { Grant } from '@leastwise/identity/issuing/grant.ts'
-import type { IssueOptions } from '@leastwise/identity/issuing/issue.ts'
-import { issueCertificate } from '@leastwise/identity/issuing/issue.ts'
-import type { Csr } from '@leastwise/identity/request/csr.ts'
+import type { IssueOptions } from '@leastwise/identity/issuing/issue-node.ts'
+import { issueCertificate } from '@leastwise/identity/issuing/issue-node.ts'
 
 /** Options of one request to a {@link SigningAuthority}: the current time, and a signal that cancels the request. */
 export interface SigningOptions {

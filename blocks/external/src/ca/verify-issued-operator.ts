@@ -1,7 +1,7 @@
 import { equalBytes } from '@leastwise/base'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import type { Csr } from '@leastwise/identity/certificate/csr.ts'
 import { CLIENT_AUTH } from '@leastwise/identity/certificate/extensions.ts'
-import type { Csr } from '@leastwise/identity/request/csr.ts'
 import { type OperatorGrant, operatorValidity } from '@leastwise/membership/operator/issue-operator.ts'
 import { OPERATOR_UNIT } from '@leastwise/membership/operator/operator-identity.ts'
 import { checkExtensionTypes } from './allowed-extensions.ts'

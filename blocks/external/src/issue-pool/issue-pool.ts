@@ -8,8 +8,8 @@
 
 import type { KeyObject } from 'node:crypto'
 import { optional, RANDOM, type Rules, readPureOptions } from '@leastwise/base'
+import { ANY_NUMBER } from '@leastwise/identity/certificate/option-rules.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { ANY_NUMBER } from '@leastwise/identity/helpers/rules.ts'
 import type { Authority } from '@leastwise/identity/issuing/authority.ts'
 import { keyOfSigner } from '@leastwise/identity/node/signer.ts'
 import type { RandomSource } from '@leastwise/identity/ports.ts'

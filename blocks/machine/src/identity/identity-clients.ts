@@ -12,7 +12,7 @@ import {
   readOptions,
   STRING,
 } from '@leastwise/base'
-import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Role } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { PEER_LIMIT_RULES, type PeerLimits } from '@leastwise/identity/verifying/peer-limits.ts'
 import type { ClosableDispatcher } from '@leastwise/mtls/tls/hot-dispatcher.ts'

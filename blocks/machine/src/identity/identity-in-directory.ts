@@ -10,9 +10,9 @@
 // A key wrapper encrypts the key and `more` with the unlock key. Without an unlock key, `clearWrapper` takes its place,
 // and encrypts nothing.
 
+import { parseCsr } from '@leastwise/identity/certificate/csr.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import type { KeyWrapper } from '@leastwise/identity/ports.ts'
-import { parseCsr } from '@leastwise/identity/request/csr.ts'
 import { openEvictionFile } from '@leastwise/mtls/key-file/eviction-file.ts'
 import { filesInHeldDirectory } from '@leastwise/mtls/key-file/files.ts'
 import { clearWrapper, type KeyFile, openKeyFile } from '@leastwise/mtls/key-file/key-file.ts'

@@ -1,6 +1,6 @@
 // Converts the record of an identity to the JSON that both storages keep, and back. Bytes are in base64.
 
-import { parseCsr } from '@leastwise/identity/request/csr.ts'
+import { parseCsr } from '@leastwise/identity/certificate/csr.ts'
 import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
 import { type Credentials, credentialsOf } from '@leastwise/protocol/credentials.ts'

@@ -1,6 +1,6 @@
 // The record with the keys and certificates of an identity, and the interface of its two storages.
 
-import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import type { KeyWrapper } from '@leastwise/identity/ports.ts'
 import type { EvictionFile } from '@leastwise/mtls/key-file/eviction-file.ts'
 import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'

@@ -3,10 +3,10 @@
 //
 // For a machine that has joined already, `unknownRootsIn` compares the roots in its options with those that it knows.
 
+import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import type { Clock } from '@leastwise/identity/ports.ts'
-import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { createPendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 import type { ManagerTrust } from '@leastwise/mtls/tls/manager-check.ts'
 import { type Credentials, createRequestDeadline, requestCredentials } from '@leastwise/protocol/credentials.ts'

@@ -8,9 +8,9 @@
 //   then repeats the request of the other one.
 
 import { equalBytes } from '@leastwise/base'
+import { createCsr } from '@leastwise/identity/certificate/csr.ts'
 import { isWithin } from '@leastwise/identity/certificate/validity.ts'
 import { openSigner } from '@leastwise/identity/node/signer.ts'
-import { createCsr } from '@leastwise/identity/request/csr.ts'
 import { addKeyLink } from '@leastwise/membership/recovery/key-links.ts'
 import { createPendingKey, type PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 import type { IdentityFile } from './identity-file.ts'

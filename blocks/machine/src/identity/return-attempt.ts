@@ -7,8 +7,8 @@
 // The claim is what a request says in its subject: the node's id, the time, and the key links.
 
 import { asError, equalBytes, errorCodeOf, saysEvicted } from '@leastwise/base'
+import { parseCsr } from '@leastwise/identity/certificate/csr.ts'
 import { openSigner } from '@leastwise/identity/node/signer.ts'
-import { parseCsr } from '@leastwise/identity/request/csr.ts'
 import { lastKeyLinkOf } from '@leastwise/membership/recovery/key-links.ts'
 import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 import { type CertificateRequest, type Credentials, requestCredentials } from '@leastwise/protocol/credentials.ts'

@@ -12,8 +12,8 @@ import {
   STRING_OR_BYTES,
 } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
+import { MAX_TRUST_BUNDLE_BYTES } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { MAX_TRUST_BUNDLE_BYTES } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
 import { patientConnect } from '@leastwise/mtls/tls/tls-options.ts'
 import { readPem } from '@leastwise/protocol/given-files.ts'

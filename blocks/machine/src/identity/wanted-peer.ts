@@ -1,7 +1,7 @@
 // Reads the role and the zone that an application requires of a client in `identity.peerOf(request, wanted)`.
 
 import { checkArgument, checkNoSurplusArgument, limit, type Rules, readOptions } from '@leastwise/base'
-import { ROLE, ZONE } from '@leastwise/identity/helpers/rules.ts'
+import { ROLE, ZONE } from '@leastwise/identity/certificate/option-rules.ts'
 import type { PeerLimits } from '@leastwise/identity/verifying/peer-limits.ts'
 
 const CALL = 'identity.peerOf'

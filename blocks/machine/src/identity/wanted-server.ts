@@ -4,7 +4,7 @@
 import type { PeerCertificate } from 'node:tls'
 import { readOptions } from '@leastwise/base'
 import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
-import { roleName } from '@leastwise/identity/certificate/node-identity.ts'
+import { roleName } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { hasPeerLimits, PEER_LIMIT_RULES, type PeerLimits } from '@leastwise/identity/verifying/peer-limits.ts'
 import type { ManagerServerName } from '@leastwise/mtls/tls/tls-options.ts'

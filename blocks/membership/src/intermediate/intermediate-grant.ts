@@ -1,10 +1,10 @@
 import { limit, listOf, optional, type Rules, textRule } from '@leastwise/base'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import { isDnsName } from '@leastwise/identity/certificate/certified-names.ts'
-import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
-import type { Zone } from '@leastwise/identity/certificate/zone.ts'
-import { CERTIFICATE, MILLISECONDS, ZONE } from '@leastwise/identity/helpers/rules.ts'
-import type { TrustDomain } from '@leastwise/identity/spiffe/spiffe-id.ts'
+import { isDnsName } from '@leastwise/identity/certificate/names/certified-names.ts'
+import type { Role } from '@leastwise/identity/certificate/names/node-identity.ts'
+import type { TrustDomain } from '@leastwise/identity/certificate/names/spiffe-id.ts'
+import type { Zone } from '@leastwise/identity/certificate/names/zone.ts'
+import { CERTIFICATE, MILLISECONDS, ZONE } from '@leastwise/identity/certificate/option-rules.ts'
 
 /**
  * **Warning**: lets an intermediate issue the certificates of managers. Any holder of its key can then create managers.

@@ -2,11 +2,11 @@
 // must have recorded that very certificate.
 
 import { DIGEST, formatHex, optional, type Rules, readField, readPureOptions } from '@leastwise/base'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import type { Digest } from '@leastwise/identity/ports.ts'
 import type { Authorizer } from '@leastwise/identity/verifying/authorizer.ts'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { acceptedCertificate } from './accepted-certificates.ts'
 import { isEvicted, type Membership, nodeOf } from './membership-state.ts'
 import type { AcceptedCertificate, NodeRecord } from './node-record.ts'

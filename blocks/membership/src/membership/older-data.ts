@@ -1,7 +1,7 @@
 // Reads the node records that earlier releases have stored.
 
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import type { AcceptedCertificate, NodeRecord } from './node-record.ts'
 
 /**

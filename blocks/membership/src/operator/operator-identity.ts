@@ -1,13 +1,13 @@
 import { checkArgument } from '@leastwise/base'
-import { type DistinguishedName, encodeHolder, holderOf } from '@leastwise/identity/certificate/name.ts'
+import { type DistinguishedName, encodeHolder, holderOf } from '@leastwise/identity/certificate/names/name.ts'
 import {
   type ClusterId,
   type NodeId,
   parseClusterId,
   parseNodeId,
-} from '@leastwise/identity/certificate/node-identity.ts'
+} from '@leastwise/identity/certificate/names/node-identity.ts'
+import { CLUSTER_ID, NODE_ID } from '@leastwise/identity/certificate/option-rules.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { CLUSTER_ID, NODE_ID } from '@leastwise/identity/helpers/rules.ts'
 
 /** The identity in the subject of an operator's certificate: `O=cluster, OU=leastwise-operator, CN=operator`. */
 export interface OperatorSubject {

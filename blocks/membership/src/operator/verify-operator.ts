@@ -1,11 +1,11 @@
 import { DIGEST, optional, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
 import { CLIENT_AUTH } from '@leastwise/identity/certificate/extensions.ts'
+import { CLUSTER_ID, ROOTS, TIME } from '@leastwise/identity/certificate/option-rules.ts'
 import type { Validity } from '@leastwise/identity/certificate/validity.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { CLUSTER_ID, ROOTS, TIME } from '@leastwise/identity/helpers/rules.ts'
-import type { SyncVerifyPeerOptions } from '@leastwise/identity/verifying/verify.ts'
 import { provenBy, verifyPathSync } from '@leastwise/identity/verifying/verify-path.ts'
+import type { SyncVerifyPeerOptions } from '@leastwise/identity/verifying/verify-peer.ts'
 import { type OperatorSubject, parseOperatorSubject } from './operator-identity.ts'
 
 /** The identity of an operator (a person or a remote tool), read from a verified certificate. */

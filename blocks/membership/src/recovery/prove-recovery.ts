@@ -3,10 +3,10 @@
 
 import { copyArgument, DIGEST, having, limit, OBJECT, type Rules, readPureOptions, VERIFIER } from '@leastwise/base'
 import { type Certificate, withFields } from '@leastwise/identity/certificate/certificate.ts'
-import type { ClusterId, NodeId } from '@leastwise/identity/certificate/node-identity.ts'
-import { CLUSTER_ID, TIME } from '@leastwise/identity/helpers/rules.ts'
+import { parseCsr, verifyCsr } from '@leastwise/identity/certificate/csr.ts'
+import type { ClusterId, NodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
+import { CLUSTER_ID, TIME } from '@leastwise/identity/certificate/option-rules.ts'
 import type { Digest, SignatureVerifier } from '@leastwise/identity/ports.ts'
-import { parseCsr, verifyCsr } from '@leastwise/identity/request/csr.ts'
 import type { EvictionBook } from '../eviction/eviction-book.ts'
 import type { Membership } from '../membership/membership-state.ts'
 import type { NodeRecord } from '../membership/node-record.ts'

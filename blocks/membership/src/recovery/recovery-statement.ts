@@ -11,10 +11,10 @@ import {
   VERIFIER,
 } from '@leastwise/base'
 import { signatureAlgorithmOf } from '@leastwise/identity/certificate/algorithms.ts'
+import { type Csr, toCsr } from '@leastwise/identity/certificate/csr.ts'
+import { SIGNER } from '@leastwise/identity/certificate/option-rules.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { SIGNER } from '@leastwise/identity/helpers/rules.ts'
 import type { Digest, SignatureVerifier, Signer, VerificationKey } from '@leastwise/identity/ports.ts'
-import { type Csr, toCsr } from '@leastwise/identity/request/csr.ts'
 import { RECOVERY_CHALLENGE_BYTES } from './recovery-challenge.ts'
 
 /** The data that a node signs with the key of its expired certificate, to request a new certificate. */

@@ -1,6 +1,6 @@
 import { optional, type Rules, readPureOptions } from '@leastwise/base'
-import { describeNumber } from '@leastwise/identity/helpers/describe-number.ts'
-import { ANY_NUMBER, CLOCK, MILLISECONDS, SIGNAL } from '@leastwise/identity/helpers/rules.ts'
+import { ANY_NUMBER, CLOCK, MILLISECONDS, SIGNAL } from '@leastwise/identity/certificate/option-rules.ts'
+import { describeNumber } from '@leastwise/identity/describe-number.ts'
 import type { Clock } from '@leastwise/identity/ports.ts'
 import type { Schedule } from './schedule.ts'
 import { sleepOrWake } from './sleep-or-wake.ts'

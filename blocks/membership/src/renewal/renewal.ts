@@ -2,10 +2,10 @@
 // whatever the clock or the server says. `renewal-schedule.ts` calculates the pauses.
 
 import { FUNCTION, optional, type Rules, readPureOptions } from '@leastwise/base'
+import { CLOCK, MILLISECONDS, SIGNAL } from '@leastwise/identity/certificate/option-rules.ts'
 import type { Validity } from '@leastwise/identity/certificate/validity.ts'
-import { CLOCK, MILLISECONDS, SIGNAL } from '@leastwise/identity/helpers/rules.ts'
+import { RENEWAL_BASE_MS, renewalDelay, retryDelay } from '@leastwise/identity/issuing/renewal-schedule.ts'
 import type { Clock } from '@leastwise/identity/ports.ts'
-import { RENEWAL_BASE_MS, renewalDelay, retryDelay } from '@leastwise/identity/renewal/renewal-schedule.ts'
 import { type ClockReading, type ClockSkew, measureSkew } from './skew.ts'
 import { sleepOrWake } from './sleep-or-wake.ts'
 

@@ -1,6 +1,6 @@
 import { optional, readOptions, readPureOptions } from '@leastwise/base'
-import { describeNumber } from '@leastwise/identity/helpers/describe-number.ts'
-import { ANY_NUMBER, SIGNAL } from '@leastwise/identity/helpers/rules.ts'
+import { ANY_NUMBER, SIGNAL } from '@leastwise/identity/certificate/option-rules.ts'
+import { describeNumber } from '@leastwise/identity/describe-number.ts'
 import { createInstantHeap } from './instant-heap.ts'
 import { createTrigger } from './trigger.ts'
 

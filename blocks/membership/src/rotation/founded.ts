@@ -1,4 +1,4 @@
-import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import type { AuthorityRoot, RootBridge, Rotation } from './rotation-state.ts'
 
 interface Founded {

@@ -20,14 +20,14 @@ import {
   rootProblem,
   SIGN_ROOT_AGAIN,
 } from '@leastwise/identity/certificate/issuer-rules.ts'
+import { LIST, SIGNER, TIME } from '@leastwise/identity/certificate/option-rules.ts'
+import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { isWithin } from '@leastwise/identity/certificate/validity.ts'
+import { atTime, inWords } from '@leastwise/identity/duration.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { atTime, inWords } from '@leastwise/identity/helpers/duration.ts'
-import { LIST, SIGNER, TIME } from '@leastwise/identity/helpers/rules.ts'
 import { isKeyOf, keyMismatch } from '@leastwise/identity/issuing/signer-check.ts'
 import type { SignatureVerifier, Signer } from '@leastwise/identity/ports.ts'
 import { namesIssuer } from '@leastwise/identity/verifying/path.ts'
-import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { checkRootKey } from './check-root-key.ts'
 import type { AuthorityRoot } from './rotation-state.ts'
 

@@ -10,9 +10,9 @@ import {
   type SerialQueue,
 } from '@leastwise/base'
 import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
-import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
+import { CLUSTER_ID } from '@leastwise/identity/certificate/option-rules.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { CLUSTER_ID } from '@leastwise/identity/helpers/rules.ts'
 import type { RandomSource } from '@leastwise/identity/ports.ts'
 import type { EvictionView } from '@leastwise/membership/eviction/eviction-view.ts'
 import {

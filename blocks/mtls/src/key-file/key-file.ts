@@ -20,10 +20,10 @@ import {
   unwrapOwnKey,
 } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node/crypto.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { openSigner } from '@leastwise/identity/node/signer.ts'
 import type { KeyWrapper, RandomSource } from '@leastwise/identity/ports.ts'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import { warnOfSecondWriter } from '@leastwise/storage/directory/second-writer.ts'
 import { type FileFacts, type Files, isSystemError, systemFiles } from './files.ts'
 import { heldPlace } from './held-place.ts'

@@ -1,7 +1,7 @@
 // Creates the key of a node's next certificate, with its request.
 
+import { createCsr } from '@leastwise/identity/certificate/csr.ts'
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
-import { createCsr } from '@leastwise/identity/request/csr.ts'
 
 /** A key that has no certificate yet, and its certificate request. */
 export interface PendingKey {

@@ -3,7 +3,7 @@
 
 import { FUNCTION, having, optional, type Rules, readOptions, runAll, runAuthorizer } from '@leastwise/base'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { cutConnection } from './cut-connection.ts'
 import { keepPeer } from './keep-peer.ts'
 

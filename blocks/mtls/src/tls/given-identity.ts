@@ -2,8 +2,8 @@
 // correctly.
 
 import { decodeText, hasUtf16Pem, wrongArgument } from '@leastwise/base'
+import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '@leastwise/identity/encoding/pem-file.ts'
 import type { GivenKey } from '@leastwise/identity/node/given-key.ts'
-import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '@leastwise/identity/pem/pem-file.ts'
 
 /** The content of a file, a parsed certificate or trust bundle, or a list of these. */
 export type CertificatesInput = X509Input | { readonly pem: string | Uint8Array } | readonly CertificatesInput[]

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls'
 import { equalBytes, isYes } from '@leastwise/base'
 import { type Certificate, ownCertificate } from '@leastwise/identity/certificate/certificate.ts'
 import type { TrustPath } from '@leastwise/identity/verifying/path.ts'
-import type { PeerIdentity, VerifyPeerOptions } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity, VerifyPeerOptions } from '@leastwise/identity/verifying/verify-peer.ts'
 
 /** What one call of `peerOf` verifies against. */
 export interface CallTrust extends Pick<VerifyPeerOptions, 'clusterId' | 'now' | 'roots'> {

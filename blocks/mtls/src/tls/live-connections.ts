@@ -6,7 +6,7 @@
 
 import type { Duplex } from 'node:stream'
 import { having, joinSignals, type Rules, readOptions } from '@leastwise/base'
-import { SIGNAL } from '@leastwise/identity/helpers/rules.ts'
+import { SIGNAL } from '@leastwise/identity/certificate/option-rules.ts'
 import type { Clock } from '@leastwise/identity/ports.ts'
 import { cutConnection } from './cut-connection.ts'
 import { TIME_LIMIT } from './tls-rules.ts'

@@ -3,7 +3,7 @@
 import type { TLSSocket, TlsOptions } from 'node:tls'
 import { NOW, type Rules, readNow, readPureOptions, STRING } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
-import { ROOTS } from '@leastwise/identity/helpers/rules.ts'
+import { ROOTS } from '@leastwise/identity/certificate/option-rules.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import { type OperatorIdentity, verifyOperator } from '@leastwise/membership/operator/verify-operator.ts'
 import { admitUntilEnd, certificateOf, type PeerTrust, presentedChain } from './peer-of.ts'

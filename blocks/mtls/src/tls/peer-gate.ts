@@ -14,10 +14,10 @@ import {
   readPureOptions,
 } from '@leastwise/base'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { ROOTS } from '@leastwise/identity/certificate/option-rules.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { ROOTS } from '@leastwise/identity/helpers/rules.ts'
 import type { LeafAuthorizer } from '@leastwise/identity/verifying/authorizer.ts'
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { evictionHitting } from '@leastwise/membership/eviction/eviction-set.ts'
 import { listedIssuers, notEvicted } from '@leastwise/membership/eviction/eviction-view.ts'
 import type { EvictionFollower, HeldEvictions } from '@leastwise/membership/eviction/held-evictions.ts'

@@ -7,8 +7,8 @@
 // The CA itself never trusts the former root again. An exposed rotation leaves no bridge.
 
 import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
-import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
-import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
+import type { Role } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { namesIssuer } from '@leastwise/identity/verifying/path.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { RootBridge } from '@leastwise/membership/rotation/rotation-state.ts'

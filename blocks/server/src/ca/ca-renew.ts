@@ -6,9 +6,9 @@
 
 import { checkArgument, equalBytes, FUNCTION } from '@leastwise/base'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
+import { type Csr, verifyCsr } from '@leastwise/identity/certificate/csr.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { type Csr, verifyCsr } from '@leastwise/identity/request/csr.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import { hasOlderKeyLink, isLinked } from '@leastwise/membership/recovery/key-links.ts'
 import {

@@ -9,10 +9,10 @@
 
 import { formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
-import type { ClusterId, NodeId } from '@leastwise/identity/certificate/node-identity.ts'
-import type { Zone } from '@leastwise/identity/certificate/zone.ts'
+import { type Csr, verifyCsr } from '@leastwise/identity/certificate/csr.ts'
+import type { ClusterId, NodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
+import type { Zone } from '@leastwise/identity/certificate/names/zone.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { type Csr, verifyCsr } from '@leastwise/identity/request/csr.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { X509Input } from '@leastwise/protocol/given-files.ts'
 import { noteSigningInProcess } from '@leastwise/protocol/ignored-agent.ts'

@@ -2,8 +2,8 @@
 // host names its cluster, the server refuses to start instead.
 
 import { checkArgument, optional } from '@leastwise/base'
+import { CLUSTER_ID } from '@leastwise/identity/certificate/option-rules.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { CLUSTER_ID } from '@leastwise/identity/helpers/rules.ts'
 
 /** The checks of the option `clusterId`. Without that option, both pass. */
 interface ExpectedCluster {

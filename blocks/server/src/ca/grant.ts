@@ -9,8 +9,8 @@ import {
   readOptions,
   WHOLE_NUMBER,
 } from '@leastwise/base'
+import { NODE_ID, ROLE, ZONE } from '@leastwise/identity/certificate/option-rules.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { NODE_ID, ROLE, ZONE } from '@leastwise/identity/helpers/rules.ts'
 import type { ShownToCa } from './ca-restore-warning.ts'
 import { MIN_CA_LIFETIME_MS } from './ca-settings.ts'
 import type { CaGrant } from './ca-types.ts'

@@ -2,8 +2,8 @@
 // stored before its promise resolves. The rules themselves are in `ca-nodes.ts`.
 
 import { checkArgument } from '@leastwise/base'
-import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
-import { NODE_ID, ROLE } from '@leastwise/identity/helpers/rules.ts'
+import type { NodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
+import { NODE_ID, ROLE } from '@leastwise/identity/certificate/option-rules.ts'
 import { evictionsIn } from '@leastwise/membership/eviction/eviction-book.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { Emit } from '@leastwise/storage/block/block-events.ts'

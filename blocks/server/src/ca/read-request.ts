@@ -5,14 +5,21 @@
 
 import { webcrypto } from 'node:crypto'
 import { checkArgument } from '@leastwise/base'
+import { agreeingCsr, CSR_DOCUMENT, type Csr, parseCsr } from '@leastwise/identity/certificate/csr.ts'
 import { readDocument } from '@leastwise/identity/certificate/document.ts'
-import { type DerReader, enter, openDer, peekTag, readContent, skipAny } from '@leastwise/identity/der/reader.ts'
-import { BOOLEAN, implicit, OCTET_STRING, SEQUENCE } from '@leastwise/identity/der/tags.ts'
-import { encodeOid } from '@leastwise/identity/der/writer.ts'
+import { X509_INPUT } from '@leastwise/identity/certificate/option-rules.ts'
+import {
+  type DerReader,
+  enter,
+  openDer,
+  peekTag,
+  readContent,
+  skipAny,
+} from '@leastwise/identity/encoding/der/reader.ts'
+import { BOOLEAN, implicit, OCTET_STRING, SEQUENCE } from '@leastwise/identity/encoding/der/tags.ts'
+import { encodeOid } from '@leastwise/identity/encoding/der/writer.ts'
+import { isX509Input } from '@leastwise/identity/encoding/pem-file.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { X509_INPUT } from '@leastwise/identity/helpers/rules.ts'
-import { isX509Input } from '@leastwise/identity/pem/pem-file.ts'
-import { agreeingCsr, CSR_DOCUMENT, type Csr, parseCsr } from '@leastwise/identity/request/csr.ts'
 import { readPem, type X509Input } from '@leastwise/protocol/given-files.ts'
 
 /** The bytes with which the identifier of each RSA key and RSA signature begins (RFC 8017 appendix C). */

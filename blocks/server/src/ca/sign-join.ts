@@ -7,8 +7,8 @@
 // 3. after the commit, for a revocation that another server has stored during the commit
 
 import { equalBytes, isBytes } from '@leastwise/base'
-import type { Csr } from '@leastwise/identity/request/csr.ts'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
+import type { Csr } from '@leastwise/identity/certificate/csr.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { superseded } from '@leastwise/membership/recovery/returning-node.ts'
 import type { X509Input } from '@leastwise/protocol/given-files.ts'

@@ -2,7 +2,7 @@
 // a valid certificate, and `ca-renew.ts` for a worker that returns without one. Each passes the check that must still
 // hold when the certificate is stored.
 
-import type { Csr } from '@leastwise/identity/request/csr.ts'
+import type { Csr } from '@leastwise/identity/certificate/csr.ts'
 import type { RestoreWarning } from './ca-restore-warning.ts'
 import type { CaGrant } from './ca-types.ts'
 import type { Certifier, Conditions } from './certifier.ts'

@@ -1,8 +1,8 @@
 // The commit that decides whether a signed certificate may leave the CA. Signing takes time, so the node may have been
 // evicted, or got another role, or the root may have changed. Such a certificate is neither stored nor returned.
 
-import type { Zone } from '@leastwise/identity/certificate/zone.ts'
-import type { Csr } from '@leastwise/identity/request/csr.ts'
+import type { Csr } from '@leastwise/identity/certificate/csr.ts'
+import type { Zone } from '@leastwise/identity/certificate/names/zone.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { confirmsRoot } from '@leastwise/protocol/root-confirmation.ts'
 import type { CaEvent, CaState, CaTimes, CertificateIssued } from './ca-events.ts'

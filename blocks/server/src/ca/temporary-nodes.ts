@@ -2,7 +2,7 @@
 // file decides when it has expired, so that `openSecrets` can release its grants without an eviction.
 // The zone makes a node temporary. It is in each certificate, so a restore does not lose it.
 
-import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { NodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { ListWatch } from '@leastwise/storage/block/list-watch.ts'

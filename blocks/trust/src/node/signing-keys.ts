@@ -2,9 +2,9 @@
 
 import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
 import { join } from 'node:path'
+import { firstPemBlock } from '@leastwise/identity/encoding/pem-file.ts'
 import { verifyingSigner } from '@leastwise/identity/issuing/signer-check.ts'
 import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { firstPemBlock } from '@leastwise/identity/pem/pem-file.ts'
 import type { KeyWrapper, Signer } from '@leastwise/identity/ports.ts'
 import { openKeyFile } from '@leastwise/mtls/key-file/key-file.ts'
 import { TrustError } from '../errors.ts'

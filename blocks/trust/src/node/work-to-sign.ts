@@ -6,7 +6,7 @@
 
 import { createHash } from 'node:crypto'
 import { ANYTHING, checkArgument, limit, OBJECT, type Rule, type Rules, readOptions, STRING } from '@leastwise/base'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import { type ExactFields, readExactFields } from '../admit/exact-fields.ts'
 import { taggedName } from '../admit/image-reference.ts'
 import type { Permissions } from '../admit/permissions.ts'

@@ -10,9 +10,9 @@ import {
   type OperatorIdentityAnswer,
 } from '@leastwise/contract'
 import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
-import { parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { createCsr } from '@leastwise/identity/certificate/csr.ts'
+import { parseClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
-import { createCsr } from '@leastwise/identity/request/csr.ts'
 import { anonymousContextOptions } from '@leastwise/mtls/tls/tls-options.ts'
 import {
   createJoinTokenWithZeroSecret,

@@ -1,7 +1,7 @@
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { ClusterError } from '@leastwise/contract'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import { type ClusterId, parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { type ClusterId, parseClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import type { EvictionBook } from '@leastwise/membership/eviction/eviction-book.ts'
 import { type EvictionView, viewOf } from '@leastwise/membership/eviction/eviction-view.ts'
 import { decodeEvictionView, encodeEvictionView } from '@leastwise/membership/eviction/view-codec.ts'

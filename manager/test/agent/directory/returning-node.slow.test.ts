@@ -1,7 +1,7 @@
 import { appendFileSync, chmodSync, copyFileSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { loadCredentials } from '@leastwise/contract'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { readListedRemovals } from '@leastwise/swarm/restored-managers/offered-list.ts'
 import { openKeyFile, systemVerifier } from 'leastwise/identity/node/parts'
 import { noEvictions } from 'leastwise/identity/parts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { type ConnectionOptions, connect } from 'node:tls'
-import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { clearWrapper } from '@leastwise/mtls/key-file/key-file.ts'
 import {
   clientContextOptions,

@@ -1,4 +1,4 @@
-import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/names/node-identity.ts'
 import type { TlsIdentity } from 'leastwise/identity/node/parts'
 import { parseCertificateChain } from 'leastwise/identity/parts'
 import { createPendingKey, openManagerLink } from 'leastwise/swarm/node'

@@ -1,7 +1,7 @@
 import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { createNodeKey, exportPrivateKey, httpsPost, systemVerifier } from 'leastwise/identity/node/parts'
 import {
   createCsr,

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseNodeSubject } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { clientContextOptions } from 'leastwise/identity/node/parts'
 import { parseCertificateChain } from 'leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

@@ -11,14 +11,14 @@ import {
   peekTag,
   type Refusal,
   skipElement,
-} from '../der/reader.ts'
-import { explicit, INTEGER, SEQUENCE } from '../der/tags.ts'
-import { readSmallInteger, readTime, skipBitString, skipInteger } from '../der/values.ts'
+} from '../encoding/der/reader.ts'
+import { explicit, INTEGER, SEQUENCE } from '../encoding/der/tags.ts'
+import { readSmallInteger, readTime, skipBitString, skipInteger } from '../encoding/der/values.ts'
 import type { SignatureAlgorithm } from '../key-types.ts'
 import { encodeSignatureAlgorithm, type PublicKeyPlace, readSignatureAlgorithm, skipPublicKey } from './algorithms.ts'
-import type { AltName } from './alt-names.ts'
 import { type ExtensionsLayout, readExtensions } from './extensions-layout.ts'
-import { type DistinguishedName, readName, skipName } from './name.ts'
+import type { AltName } from './names/alt-names.ts'
+import { type DistinguishedName, readName, skipName } from './names/name.ts'
 
 export const CERTIFICATE_REFUSAL: Refusal = { code: 'CERTIFICATE_MALFORMED', document: 'certificate' }
 

@@ -1,7 +1,7 @@
 // The extensions that this package interprets. `extensions-layout.ts` parses them.
 
-import type { AltName } from './alt-names.ts'
-import type { NameConstraints } from './name-constraints.ts'
+import type { AltName } from './names/alt-names.ts'
+import type { NameConstraints } from './names/name-constraints.ts'
 
 /** A bit of the key usage extension, which says what a certificate's key may be used for (RFC 5280 section 4.2.1.3). */
 export type KeyUsage =

@@ -19,11 +19,11 @@ import {
   textRule,
   WHOLE_NUMBER,
 } from '@leastwise/base'
+import { CLUSTER_ID, NODE_ID, ROLE, ZONE } from '../certificate/option-rules.ts'
 import type { Eviction } from '../eviction/eviction.ts'
 import { checkEviction, isSerial } from '../eviction/eviction-codec.ts'
 import { isKnownEvictions } from '../eviction/known-evictions.ts'
-import { type CommandRules, readCommand } from '../helpers/read-command.ts'
-import { CLUSTER_ID, NODE_ID, ROLE, ZONE } from '../helpers/rules.ts'
+import { type CommandRules, readCommand } from '../read-command.ts'
 import type { ClusterCommand, ClusterEvent } from './cluster-commands.ts'
 import type { Cluster, ClusterRoot, NodeNames, StoredCertificate, StoredNode } from './cluster-state.ts'
 

@@ -1,8 +1,8 @@
 // The commands and the events of `clusterRegistry`. Hosts store the events, so their fields must not change.
 
-import type { ClusterId } from '../certificate/node-identity.ts'
+import type { ClusterId } from '../certificate/names/node-identity.ts'
 import type { Eviction, NodeEviction } from '../eviction/eviction.ts'
-import type { PeerIdentity } from '../verifying/verify.ts'
+import type { PeerIdentity } from '../verifying/verify-peer.ts'
 import type { ClusterRoot, NodeNames, StoredCertificate } from './cluster-state.ts'
 
 /** The result of {@link issueRoot}. */

@@ -2,7 +2,7 @@
 // can miss one.
 
 import { checkNoInheritedZone, copyArgument, readField } from '@leastwise/base'
-import type { NodeId } from '../certificate/node-identity.ts'
+import type { NodeId } from '../certificate/names/node-identity.ts'
 import { IdentityError } from '../errors.ts'
 import { renewsTooOften } from '../eviction/live-certificates.ts'
 import { DEFAULT_LIFETIME_MS } from '../issuing/lifetime.ts'

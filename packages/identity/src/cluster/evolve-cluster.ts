@@ -2,8 +2,8 @@
 // event takes an eviction back.
 
 import { copyArgument, entriesOfMap, lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '@leastwise/base'
+import { EVICTION_LIST_LIFETIME_MS } from '../eviction/lists/list-codec.ts'
 import { roundUpToSecond } from '../eviction/live-certificates.ts'
-import { EVICTION_LIST_LIFETIME_MS } from '../eviction-list/list-codec.ts'
 import type { ClusterEvent, EventOf } from './cluster-commands.ts'
 import { type Cluster, isEvictedFrom, issuingRootOf, lastExpiryOf } from './cluster-state.ts'
 import { isRememberedAt } from './node-rules.ts'

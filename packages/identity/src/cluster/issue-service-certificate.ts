@@ -2,14 +2,14 @@
 // an old service root stays for that hour.
 
 import { limit, type Now, numberRule, type Rules, readField, readOptions } from '@leastwise/base'
+import { type Csr, toCsr } from '../certificate/csr.ts'
+import { NODE_ID } from '../certificate/option-rules.ts'
+import type { X509Input } from '../encoding/pem-file.ts'
 import { IdentityError } from '../errors.ts'
-import { signServiceCertificate } from '../federation/service-certificate.ts'
-import { checkServiceName, SERVICE_NAME } from '../federation/service-name.ts'
-import { NODE_ID } from '../helpers/rules.ts'
 import { openAuthority } from '../issuing/authority.ts'
-import { type IssueOptions, readIssueOptions } from '../issuing/issue.ts'
-import type { X509Input } from '../pem/pem-file.ts'
-import { type Csr, toCsr } from '../request/csr.ts'
+import { type IssueOptions, readIssueOptions } from '../issuing/issue-node.ts'
+import { signServiceCertificate } from '../services/service-certificate.ts'
+import { checkServiceName, SERVICE_NAME } from '../services/service-name.ts'
 import { checkCluster, readInstant } from './cluster-checks.ts'
 import { type RootKeys, readKeys, withKey } from './cluster-keys.ts'
 import {

@@ -2,14 +2,15 @@
 // cluster and zone have in common is encoded once, as a template with placeholders.
 
 import { concatBytes } from '@leastwise/base'
-import { type AltName, DNS_NAME, URI } from '../certificate/alt-names.ts'
 import { CLIENT_AUTH, SERVER_AUTH } from '../certificate/extensions.ts'
-import type { NameConstraints } from '../certificate/name-constraints.ts'
-import { encodeNodeSubject, type NodeSubject, nodeName, type Role } from '../certificate/node-identity.ts'
-import { CA_NAME, nodeDomain, nodeNames } from '../certificate/node-names.ts'
+import { type AltName, DNS_NAME, URI } from '../certificate/names/alt-names.ts'
+import type { NameConstraints } from '../certificate/names/name-constraints.ts'
+import { encodeNodeSubject, type NodeSubject, nodeName, type Role } from '../certificate/names/node-identity.ts'
+import { CA_NAME, nodeDomain, nodeNames } from '../certificate/names/node-names.ts'
+import type { SpiffeId } from '../certificate/names/spiffe-id.ts'
+import type { Zone } from '../certificate/names/zone.ts'
 import type { Validity } from '../certificate/validity.ts'
-import type { Zone } from '../certificate/zone.ts'
-import { explicit, SEQUENCE } from '../der/tags.ts'
+import { explicit, SEQUENCE } from '../encoding/der/tags.ts'
 import {
   allocate,
   elementLength,
@@ -21,10 +22,9 @@ import {
   writeBytes,
   writeHeader,
   writeText,
-} from '../der/writer.ts'
+} from '../encoding/der/writer.ts'
 import { IdentityError } from '../errors.ts'
 import type { NodeKeyType } from '../key-types.ts'
-import type { SpiffeId } from '../spiffe/spiffe-id.ts'
 import { isNamePermitted } from '../verifying/name-constraints-match.ts'
 import {
   encodeAltNames,

@@ -3,8 +3,8 @@
 import { createPrivateKey, KeyObject, type webcrypto } from 'node:crypto'
 import { types } from 'node:util'
 import { isBytes } from '@leastwise/base'
+import { readPem } from '../encoding/pem-file.ts'
 import { IdentityError } from '../errors.ts'
-import { readPem } from '../pem/pem-file.ts'
 import { keyOfSigner, type LocalSigner, openPrivateKey, signerOfKey } from './signer.ts'
 
 /** A private key without a passphrase. A file may have PKCS #8, SEC1 or PKCS #1, in PEM or DER. */

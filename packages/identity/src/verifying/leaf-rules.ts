@@ -2,12 +2,12 @@
 // or one that was issued for another purpose or name, from passing as this peer.
 
 import { equalBytes, formatHex } from '@leastwise/base'
-import type { AltName } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
-import { isWellFormed } from '../certificate/certified-names.ts'
 import { ANY_USE, EXT_KEY_USAGE, SUBJECT_ALT_NAME } from '../certificate/extensions.ts'
 import { isWronglyCritical, type PathRules } from '../certificate/issuer-rules.ts'
-import { COMMON_NAME } from '../certificate/name.ts'
+import type { AltName } from '../certificate/names/alt-names.ts'
+import { isWellFormed } from '../certificate/names/certified-names.ts'
+import { COMMON_NAME } from '../certificate/names/name.ts'
 import { IdentityError } from '../errors.ts'
 import { CURVES } from '../key-types.ts'
 

@@ -1,8 +1,8 @@
-import type { AltName } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
-import { isMailbox, uriHost } from '../certificate/certified-names.ts'
-import type { DistinguishedName } from '../certificate/name.ts'
-import type { NameConstraints, NameSubtree } from '../certificate/name-constraints.ts'
+import type { AltName } from '../certificate/names/alt-names.ts'
+import { isMailbox, uriHost } from '../certificate/names/certified-names.ts'
+import type { DistinguishedName } from '../certificate/names/name.ts'
+import type { NameConstraints, NameSubtree } from '../certificate/names/name-constraints.ts'
 
 const EMAIL_ADDRESS = '1.2.840.113549.1.9.1'
 

@@ -2,9 +2,9 @@
 // one node. The pure functions and the blocks enforce them with this one check.
 
 import { limit, type Rules, readField } from '@leastwise/base'
-import type { Role } from '../certificate/node-identity.ts'
+import type { Role } from '../certificate/names/node-identity.ts'
+import { NODE_ID, ROLE, ZONE } from '../certificate/option-rules.ts'
 import { IdentityError } from '../errors.ts'
-import { NODE_ID, ROLE, ZONE } from '../helpers/rules.ts'
 
 /** What a call requires of its peer. A limit that is present must not be `undefined`. */
 export interface PeerLimits {

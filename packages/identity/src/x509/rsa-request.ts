@@ -1,9 +1,9 @@
 import { canSign, readSignatureAlgorithm, skipPublicKey } from '../certificate/algorithms.ts'
-import { descend, openDer, skipElement } from '../der/reader.ts'
-import { SEQUENCE } from '../der/tags.ts'
+import { CSR_DOCUMENT, type Csr } from '../certificate/csr.ts'
+import { descend, openDer, skipElement } from '../encoding/der/reader.ts'
+import { SEQUENCE } from '../encoding/der/tags.ts'
+import { formatPem } from '../encoding/pem.ts'
 import { IdentityError } from '../errors.ts'
-import { formatPem } from '../pem/pem.ts'
-import { CSR_DOCUMENT, type Csr } from '../request/csr.ts'
 
 /** The fields of a {@link Csr}. Its declared `keyType` has only the keys of a manager's nodes. */
 type RsaCsr = Omit<Pick<Csr, keyof Csr & string>, 'keyType'> & { readonly keyType: 'rsa' }

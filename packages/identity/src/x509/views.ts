@@ -1,7 +1,7 @@
 import { checkShape } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
-import { firstPemBlock } from '../pem/pem-file.ts'
-import type { Csr } from '../request/csr.ts'
+import type { Csr } from '../certificate/csr.ts'
+import { firstPemBlock } from '../encoding/pem-file.ts'
 import { Pkcs10CertificateRequest, X509Certificate, X509Crl } from './door.ts'
 
 /**

@@ -23,7 +23,7 @@ import {
 } from 'leastwise/secrets/parts'
 import { tokenRegistry } from 'leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
-import { formatSpiffeBundle } from '../../../../packages/identity/src/federation/bundle.ts'
+import { formatSpiffeBundle } from '../../../../packages/identity/src/services/federation/bundle.ts'
 import { bytesOf, createSecret, grantTask, textOf } from '../../../packages/secrets/catalogue/catalogue-driver.ts'
 import { copyData } from '../../../support/copy-data.ts'
 import { tempDir } from '../../../support/temp-dir.ts'

@@ -1,12 +1,12 @@
 import { chmodSync, copyFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { addKeyLink, hasKeyLink } from '@leastwise/membership/recovery/key-links.ts'
 import { createNodeKey, openKeyFile, systemVerifier } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { isLinked } from '../../../../blocks/membership/src/recovery/key-links.ts'
 import { clearWrapper } from '../../../../blocks/mtls/src/key-file/key-file.ts'
-import { parseNodeSubject } from '../../../../packages/identity/src/certificate/node-identity.ts'
+import { parseNodeSubject } from '../../../../packages/identity/src/certificate/names/node-identity.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
 const SAMPLE = join(import.meta.dirname, '../../../vectors/identity/key-with-links')

@@ -2,7 +2,7 @@ import { type RenewalOptions, type RenewalState, renewals, type Validity } from 
 import { describe, expect, it } from 'vitest'
 import { MAX_SLEEP_MS, MIN_RENEWAL_SPACING_MS } from '../../../../blocks/membership/src/renewal/renewal.ts'
 import { createTrigger } from '../../../../blocks/membership/src/renewal/trigger.ts'
-import { RENEWAL_BASE_MS, RENEWAL_CAP_MS } from '../../../../packages/identity/src/renewal/renewal-schedule.ts'
+import { RENEWAL_BASE_MS, RENEWAL_CAP_MS } from '../../../../packages/identity/src/issuing/renewal-schedule.ts'
 import { type ManualClock, manualClock } from '../../../support/manual-clock.ts'
 
 const DAY_MS = 86_400_000

@@ -25,7 +25,7 @@ import {
   viewOf,
 } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { formatSpiffeBundle } from '../../../../packages/identity/src/federation/bundle.ts'
+import { formatSpiffeBundle } from '../../../../packages/identity/src/services/federation/bundle.ts'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import { bookWith, ofNode } from '../../membership/support/eviction-support.ts'
 import { issuingManager } from '../../membership/support/intermediate-support.ts'

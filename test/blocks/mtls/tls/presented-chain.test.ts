@@ -3,7 +3,7 @@ import type { Certificate } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { verifyServer } from '../../../../blocks/mtls/src/tls/manager-check.ts'
 import { presentedChain } from '../../../../blocks/mtls/src/tls/peer-of.ts'
-import { MAX_TRUST_BUNDLE_ROOTS } from '../../../../packages/identity/src/verifying/trust-bundle.ts'
+import { MAX_TRUST_BUNDLE_ROOTS } from '../../../../packages/identity/src/certificate/trust-bundle.ts'
 import { type TestCluster, testCluster } from '../../../support/test-authority.ts'
 
 /** Links certificates as `getPeerCertificate(true)` does. Deno links them in the order in which the peer has sent them. */

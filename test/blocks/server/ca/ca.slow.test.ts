@@ -7,7 +7,7 @@ import { defaultCrypto, toPkcs10, toX509Certificate, toX509Crl } from 'leastwise
 import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import { createCrl } from '../../../../blocks/membership/src/eviction/crl.ts'
-import { parseNodeSubject } from '../../../../packages/identity/src/certificate/node-identity.ts'
+import { parseNodeSubject } from '../../../../packages/identity/src/certificate/names/node-identity.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testCluster } from '../../../support/test-authority.ts'

@@ -1,6 +1,6 @@
 import { checkArgument } from '@leastwise/base'
 import { describe, expect, it } from 'vitest'
-import { NODE_ID, SPIFFE_ID, ZONE } from '../../../../packages/identity/src/helpers/rules.ts'
+import { NODE_ID, SPIFFE_ID, ZONE } from '../../../../packages/identity/src/certificate/option-rules.ts'
 
 describe('the message for a wrong value of the right type', () => {
   it('names the rule for the ids and zones of an identity, and never quotes the value', () => {

@@ -1,12 +1,12 @@
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
+import { parseTrustBundle } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { createNodeKey } from '@leastwise/identity/node/signer.ts'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
-import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { expect, it } from 'vitest'
 import { MAX_CERTIFICATE_BYTES } from '../../../../packages/identity/src/certificate/certificate.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../../../../packages/identity/src/certificate/chain.ts'
 import { pemSizeOf } from '../../../../packages/identity/src/certificate/document.ts'
-import { encodeOctets } from '../../../../packages/identity/src/der/writer.ts'
-import { formatPem } from '../../../../packages/identity/src/pem/pem.ts'
-import { MAX_CHAIN_CERTIFICATES } from '../../../../packages/identity/src/verifying/chain.ts'
+import { encodeOctets } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { formatPem } from '../../../../packages/identity/src/encoding/pem.ts'
 import { CA, CN, forge, forgeName, VECTOR_NOW } from '../support/forge.ts'
 
 /** Returns the PEM of a root that has exactly this size in DER. */

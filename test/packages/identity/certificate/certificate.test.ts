@@ -1,9 +1,10 @@
 import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { createNodeKey } from '@leastwise/identity/node/signer.ts'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
 import { formatCertificateChain } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import { MAX_CERTIFICATE_BYTES } from '../../../../packages/identity/src/certificate/certificate.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../../../../packages/identity/src/certificate/chain.ts'
 import {
   encodeBitString,
   encodeElement,
@@ -11,8 +12,7 @@ import {
   encodeSequence,
   encodeText,
   encodeUnsigned,
-} from '../../../../packages/identity/src/der/writer.ts'
-import { MAX_CHAIN_CERTIFICATES } from '../../../../packages/identity/src/verifying/chain.ts'
+} from '../../../../packages/identity/src/encoding/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,

@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { type Csr, createCsr, parseCsr } from 'leastwise/identity'
 import { toPkcs10 } from 'leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
-import { parseCsr as parseCsrStrictly } from '../../../../packages/identity/src/request/csr.ts'
+import { parseCsr as parseCsrStrictly } from '../../../../packages/identity/src/certificate/csr.ts'
 import { codePoint } from '../../../support/code-point.ts'
 import { codeOf, derOf, OPENSSL } from '../support/forge.ts'
 

@@ -1,18 +1,18 @@
 import { inspect } from 'node:util'
+import { parseCsr } from '@leastwise/identity/certificate/csr.ts'
 import { openSigner } from '@leastwise/identity/node/given-key.ts'
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { parseCsr } from '@leastwise/identity/request/csr.ts'
 import { createCsr, IdentityError, verifyCsr } from 'leastwise/identity'
 import { toPkcs10 } from 'leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
 import { encodeSignatureAlgorithm } from '../../../../packages/identity/src/certificate/algorithms.ts'
+import { MAX_CSR_BYTES } from '../../../../packages/identity/src/certificate/csr.ts'
 import {
   encodeBitString,
   encodeElement,
   encodeSequence,
   encodeUnsigned,
-} from '../../../../packages/identity/src/der/writer.ts'
-import { MAX_CSR_BYTES } from '../../../../packages/identity/src/request/csr.ts'
+} from '../../../../packages/identity/src/encoding/der/writer.ts'
 import { CFSSL, derOf, OPENSSL } from '../support/forge.ts'
 
 const verifier = systemVerifier

@@ -1,9 +1,12 @@
 import * as fc from 'fast-check'
 import { parseCertificate, parseClusterId, parseNodeId } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { readName } from '../../../../packages/identity/src/certificate/name.ts'
-import { encodeNodeSubject, parseNodeSubject } from '../../../../packages/identity/src/certificate/node-identity.ts'
-import { openDer } from '../../../../packages/identity/src/der/reader.ts'
+import { readName } from '../../../../packages/identity/src/certificate/names/name.ts'
+import {
+  encodeNodeSubject,
+  parseNodeSubject,
+} from '../../../../packages/identity/src/certificate/names/node-identity.ts'
+import { openDer } from '../../../../packages/identity/src/encoding/der/reader.ts'
 import { codeOf, ENGINES } from '../support/forge.ts'
 
 const id = fc.string({

@@ -1,13 +1,13 @@
 import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
+import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
 import type { SignatureVerifier } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { formatPem } from '../../../../packages/identity/src/pem/pem.ts'
 import {
   MAX_TRUST_BUNDLE_BYTES,
   MAX_TRUST_BUNDLE_ROOTS,
-} from '../../../../packages/identity/src/verifying/trust-bundle.ts'
+} from '../../../../packages/identity/src/certificate/trust-bundle.ts'
+import { formatPem } from '../../../../packages/identity/src/encoding/pem.ts'
 import {
   basicConstraints,
   CA,

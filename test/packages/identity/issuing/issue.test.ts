@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { allowShortLifetime } from '@leastwise/identity/issuing/grant.ts'
-import { longestLifetimeMs } from '@leastwise/identity/issuing/issue.ts'
+import { longestLifetimeMs } from '@leastwise/identity/issuing/issue-node.ts'
 import { openSigner } from '@leastwise/identity/node/given-key.ts'
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
 import * as fc from 'fast-check'
@@ -26,7 +26,7 @@ import {
   encodeElement,
   encodeSequence,
   encodeUnsigned,
-} from '../../../../packages/identity/src/der/writer.ts'
+} from '../../../../packages/identity/src/encoding/der/writer.ts'
 import { MAX_BACKDATE_MS, MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
 import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'

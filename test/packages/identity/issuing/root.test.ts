@@ -1,7 +1,7 @@
 import { createHash, webcrypto } from 'node:crypto'
+import { verifyTrustBundleRoots } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { openSigner } from '@leastwise/identity/node/given-key.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { verifyTrustBundleRoots } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { openAuthority, parseTrustBundle } from 'leastwise/identity'
 import { createRoot, toX509Certificate } from 'leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'

@@ -5,7 +5,7 @@
 // the list of the role `targets` (`TOP`). Last, the file is settled, which means that it gets its final name.
 
 import { readOptions, STRING } from '@leastwise/base'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import type { KeyWrapper } from '@leastwise/identity/ports.ts'
 import { TrustError } from '../../errors.ts'
 import { withTargets } from '../../publish/bodies.ts'

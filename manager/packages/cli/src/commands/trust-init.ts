@@ -3,7 +3,7 @@ import { appendFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceAtomically, syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import { holdDirectory } from '@leastwise/storage/directory/hold-directory.ts'
 import { createAgeKey, createPublisher, openPublisher, type PublisherOptions } from '@leastwise/trust/node'
 

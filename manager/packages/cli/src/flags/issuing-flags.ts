@@ -1,5 +1,5 @@
 import { ClusterError, type IssueFrom } from '@leastwise/contract'
-import { parseTrustDomain, type TrustDomain } from '@leastwise/identity/spiffe/spiffe-id.ts'
+import { parseTrustDomain, type TrustDomain } from '@leastwise/identity/certificate/names/spiffe-id.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
 /** The flag of `leastwise manager` that selects which CA issues the certificates of workers. */

@@ -1,6 +1,6 @@
 import { createPrivateKey } from 'node:crypto'
+import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { pemInFile } from '@leastwise/identity/pem/pem-file.ts'
 import { ClusterError } from '../errors.ts'
 
 /**

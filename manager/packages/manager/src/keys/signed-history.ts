@@ -7,9 +7,9 @@ import {
   type ReceiptsFileSignature,
   toTerminalSafeJson,
 } from '@leastwise/contract'
-import { type ClusterId, parseClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import { type ClusterId, parseClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
+import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { pemInFile } from '@leastwise/identity/pem/pem-file.ts'
 import { encodePlainData } from '../state/log/plain-data.ts'
 import { MAX_AUDIT_RECORDS } from '../state/parts/audit-trail.ts'
 import type { ManagerIdentity } from './manager-keys.ts'

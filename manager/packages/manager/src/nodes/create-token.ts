@@ -1,6 +1,6 @@
 import { systemDigest, systemRandom } from '@leastwise/base/node/crypto.ts'
 import type { NewTokenAnswer } from '@leastwise/contract'
-import type { Zone } from '@leastwise/identity/certificate/zone.ts'
+import type { Zone } from '@leastwise/identity/certificate/names/zone.ts'
 import { createId } from '@leastwise/tokens/id.ts'
 import { createJoinToken } from '@leastwise/tokens/join-token.ts'
 import type { Role } from '@leastwise/tokens/registry/state.ts'

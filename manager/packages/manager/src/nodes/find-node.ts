@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Role } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { membership as life } from '@leastwise/membership/membership/membership.ts'
 import { changedNodes, listNodes, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'

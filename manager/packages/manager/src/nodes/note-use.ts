@@ -1,4 +1,4 @@
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { membership } from '@leastwise/membership/membership/membership.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import type { ClusterStore } from '../state/store.ts'

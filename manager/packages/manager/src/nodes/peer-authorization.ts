@@ -1,8 +1,8 @@
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { errorCodeOf } from '@leastwise/contract'
-import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { type Authorizer, allOf, inCluster } from '@leastwise/identity/verifying/authorizer.ts'
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { mayRenew, member } from '@leastwise/membership/membership/member-authorizer.ts'
 import { type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 

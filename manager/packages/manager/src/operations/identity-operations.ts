@@ -9,7 +9,7 @@ import {
   revokeIdentity,
 } from '@leastwise/contract'
 import { parseService } from '@leastwise/contract/secrets/parse-service.ts'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import {
   allIdentityGrants,

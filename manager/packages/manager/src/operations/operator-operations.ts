@@ -9,10 +9,10 @@ import {
   type OperatorRights,
   removeOperator,
 } from '@leastwise/contract'
-import { parseNodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseCsr } from '@leastwise/identity/certificate/csr.ts'
+import { parseNodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
+import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import { pemInFile } from '@leastwise/identity/pem/pem-file.ts'
-import { parseCsr } from '@leastwise/identity/request/csr.ts'
 import {
   DEFAULT_OPERATOR_LIFETIME_MS,
   MAX_OPERATOR_LIFETIME_MS,

@@ -1,5 +1,5 @@
 import { ClusterError, demoteNode, promoteNode, type RadiusStep, type RoleAnswer } from '@leastwise/contract'
-import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Role } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'

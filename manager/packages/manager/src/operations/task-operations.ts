@@ -14,7 +14,7 @@ import {
   type TaskRequest,
   type TaskWithNodeState,
 } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { createId } from '@leastwise/tokens/id.ts'
 import { findNode } from '../nodes/find-node.ts'

@@ -10,7 +10,7 @@ import {
   revokeToken,
   rotateToken,
 } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import { joinBundlesOf } from '@leastwise/membership/rotation/bundles.ts'
 import { listTokens as tokensIn } from '@leastwise/tokens/registry/state.ts'
 import { prepareJoinToken } from '../nodes/create-token.ts'

@@ -1,6 +1,6 @@
 import type { Clock } from '@leastwise/base'
 import type { AnnounceManagerEvent } from '@leastwise/contract'
-import type { ClusterId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { ClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import type { ManagerKeys } from '../keys/manager-keys.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
 import type { ClusterStore } from '../state/store.ts'

@@ -1,6 +1,6 @@
 import { lookUpEntry } from '@leastwise/base'
 import { ClusterError, type Grantee } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { SecretSummary } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { Reach } from '@leastwise/secrets/catalogue/reach.ts'

@@ -7,7 +7,7 @@ import {
   type OperationHandlerInput,
   type SealedChange,
 } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import { secretByName } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import { checkReach, type Reach, reachOf } from '@leastwise/secrets/catalogue/reach.ts'
 import { createId } from '@leastwise/tokens/id.ts'

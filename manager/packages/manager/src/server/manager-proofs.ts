@@ -2,7 +2,7 @@ import { type Clock } from '@leastwise/base'
 import { type AnnounceManagerEvent, errorCodeOf } from '@leastwise/contract'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { changedNodes, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import {
   type CurrentTrustProvider,

@@ -1,4 +1,4 @@
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { duplicatedPeerError } from '@leastwise/peer'
 import { isBlocked } from '../nodes/approval-reason.ts'
 import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'

@@ -9,7 +9,7 @@ import {
   parseManagerUrl,
   parsePrivateKeyFile,
 } from '@leastwise/contract'
-import { parseTrustDomain, type TrustDomain } from '@leastwise/identity/spiffe/spiffe-id.ts'
+import { parseTrustDomain, type TrustDomain } from '@leastwise/identity/certificate/names/spiffe-id.ts'
 import type { Anchoring } from '@leastwise/log/anchor/anchoring.ts'
 import { dangerouslyExposeManagerToTheInternet } from '@leastwise/mtls/listen-address.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'

@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
+import { parseTrustBundle } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
 import { comesFromRoots, isRootVouchedFor } from '@leastwise/membership/rotation/vouched-root.ts'
 import { emptyCluster, evolveCluster } from './cluster-decider.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'

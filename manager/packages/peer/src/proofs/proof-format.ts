@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, hash, randomUUID, sign, verify } from 'node:crypto'
 import { ClusterError } from '@leastwise/contract'
 import { type Certificate, parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { normalizeEncoding, type ProofTarget, toCanonicalQuery } from './proof-url.ts'
 
 // A proof is a JWT as in RFC 9449, with the node's certificates in `x5c` and further claims for the query and

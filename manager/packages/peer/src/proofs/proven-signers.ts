@@ -1,7 +1,7 @@
 import type { Clock } from '@leastwise/base'
 import { asError, createSharedAbortController } from '@leastwise/contract'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { LRUCache } from '../bounded-cache.ts'
 import { type CurrentTrustProvider, createConnectionTrustCheck } from '../tls/service-connections.ts'
 import {

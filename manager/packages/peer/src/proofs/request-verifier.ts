@@ -9,7 +9,7 @@ import {
   validateOptions,
 } from '@leastwise/contract'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { createGetterDefiner } from '../shared-getter.ts'
 import { toPublicPeer } from '../tls/service-connections.ts'
 import { answerUnavailable } from './answer-unavailable.ts'

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { Agent } from 'node:https'
 import type { Server, TLSSocket, TlsOptions } from 'node:tls'
-import type { Role } from '@leastwise/identity/certificate/node-identity.ts'
+import type { Role } from '@leastwise/identity/certificate/names/node-identity.ts'
 import type { GrpcCall, GrpcServer, GrpcServerModule } from '@leastwise/mtls/tls/grpc-server.ts'
 import type { HotAgentOptions } from '@leastwise/mtls/tls/hot-agent.ts'
 import type { ClosableDispatcher } from '@leastwise/mtls/tls/hot-dispatcher.ts'

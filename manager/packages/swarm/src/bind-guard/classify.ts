@@ -1,4 +1,4 @@
-import { parseIpAddress } from '@leastwise/identity/address/parse.ts'
+import { parseIpAddress } from '@leastwise/identity/encoding/ip-address.ts'
 
 /**
  * The class of an IP address, which says from where the address can be reached. The classes follow the special-purpose

@@ -1,6 +1,6 @@
 import { equalBytes } from '@leastwise/base'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
-import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
+import { parseTrustBundle } from '@leastwise/identity/certificate/trust-bundle.ts'
 import type { NodeTlsInfo } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'
 

@@ -1,13 +1,13 @@
 import { equalBytes } from '@leastwise/base'
-import { type ClusterId, parseNodeSubject } from '@leastwise/identity/certificate/node-identity.ts'
-import type { SignatureVerifier } from '@leastwise/identity/ports.ts'
-import { formatCertificateChain, parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { formatCertificateChain, parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
+import { type ClusterId, parseNodeSubject } from '@leastwise/identity/certificate/names/node-identity.ts'
 import {
   parseTrustBundle,
   type TrustBundle,
   verifyTrustBundleRoots,
-} from '@leastwise/identity/verifying/trust-bundle.ts'
-import { verifyPeer } from '@leastwise/identity/verifying/verify.ts'
+} from '@leastwise/identity/certificate/trust-bundle.ts'
+import type { SignatureVerifier } from '@leastwise/identity/ports.ts'
+import { verifyPeer } from '@leastwise/identity/verifying/verify-peer.ts'
 import { SwarmError } from '../errors.ts'
 import type { NodeRole } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'

@@ -6,8 +6,8 @@ import {
   toCertificates,
 } from '@leastwise/identity/certificate/certificate.ts'
 import { maySign } from '@leastwise/identity/certificate/issuer-rules.ts'
+import { ROOTS, TIME } from '@leastwise/identity/certificate/option-rules.ts'
 import { isWithin } from '@leastwise/identity/certificate/validity.ts'
-import { ROOTS, TIME } from '@leastwise/identity/helpers/rules.ts'
 import type { SyncSignatureVerifier } from '@leastwise/identity/ports.ts'
 
 /** Options of {@link selfIssuedBridges}: the trusted roots, the current time and a verifier. */

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorCodeOf, loadCredentials } from '@leastwise/contract'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { createPendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 import { openManager } from 'leastwise'
 import { openAgent } from 'leastwise/agent'

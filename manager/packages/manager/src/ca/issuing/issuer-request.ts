@@ -1,5 +1,5 @@
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import { signStatement, verifySignedByCurrentManager } from '../../keys/signed-statements.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'

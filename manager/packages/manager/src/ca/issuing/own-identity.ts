@@ -1,6 +1,6 @@
 import { createSerialQueue } from '@leastwise/base'
 import { errorCodeOf } from '@leastwise/contract'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ManagerIdentity, ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ManagerComponents } from '../../ports/components.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCodeOf } from '@leastwise/contract'
-import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { NodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { isOverlong, nextToShorten } from '@leastwise/membership/renewal/overlong.ts'
 import type { ManagerComponents } from '../../ports/components.ts'

@@ -1,7 +1,7 @@
 import { ClusterError } from '@leastwise/contract'
 import { connectExternalCa, type ExternalCaOptions } from '@leastwise/external/ca/connect-external-ca.ts'
 import type { ExternalAuthority } from '@leastwise/external/ca/external-authority.ts'
-import { parseClusterId, parseNodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import { parseClusterId, parseNodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { DEFAULT_LIFETIME_MS } from '@leastwise/identity/issuing/lifetime.ts'
 import { createNodeKey } from '@leastwise/identity/node/signer.ts'
 import { createId } from '@leastwise/tokens/id.ts'

@@ -1,7 +1,7 @@
 import { createPublicKey, type webcrypto } from 'node:crypto'
 import { isAbsolute } from 'node:path'
 import { ClusterError, checkJsonText, type NewJoinRule, parseNodeLabels } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import { MAX_NODES } from '@leastwise/membership/membership/membership.ts'
 import { JOIN_RULE_NAME_PATTERN } from '@leastwise/peer'
 import type { JoinRule } from '../../state/parts/identity/join-rules.ts'

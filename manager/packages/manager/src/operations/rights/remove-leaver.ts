@@ -1,6 +1,6 @@
 import { valuesOfMap } from '@leastwise/base'
 import { type Actor, ClusterError, formatCredential, type OperatorRemoval } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import { listOperators, type OperatorRecord } from '@leastwise/membership/operator/operators.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { makerOf } from '../../state/parts/identity/makers.ts'

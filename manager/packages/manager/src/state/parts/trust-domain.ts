@@ -1,7 +1,12 @@
 import { ClusterError } from '@leastwise/contract'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
-import { parseSpiffeId, type SpiffeId, spiffeIdOf, type TrustDomain } from '@leastwise/identity/spiffe/spiffe-id.ts'
+import type { NodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
+import {
+  parseSpiffeId,
+  type SpiffeId,
+  spiffeIdOf,
+  type TrustDomain,
+} from '@leastwise/identity/certificate/names/spiffe-id.ts'
 import type { StatePart } from '../state-part.ts'
 
 /** The cluster's trust domain; null if it has none. */

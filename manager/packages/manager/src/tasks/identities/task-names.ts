@@ -1,5 +1,10 @@
 import { ClusterError } from '@leastwise/contract'
-import { parseSpiffeId, type SpiffeId, spiffeIdOf, type TrustDomain } from '@leastwise/identity/spiffe/spiffe-id.ts'
+import {
+  parseSpiffeId,
+  type SpiffeId,
+  spiffeIdOf,
+  type TrustDomain,
+} from '@leastwise/identity/certificate/names/spiffe-id.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import type { TaskRecord } from '../../state/parts/task-list.ts'

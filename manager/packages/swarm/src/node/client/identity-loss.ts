@@ -1,5 +1,5 @@
 import { awaitUnlessAborted, equalBytes } from '@leastwise/base'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { hasKeyLink } from '@leastwise/membership/recovery/key-links.ts'
 import type { NodeCredentials } from '../../client/events.ts'
 import { errorCodeOf } from '../../wire/status.ts'

@@ -2,7 +2,7 @@
 // never leaves the node without the key of a granted certificate.
 
 import { copyData, equalBytes, errorCodeOf } from '@leastwise/base'
-import { parseCertificateChain } from '@leastwise/identity/verifying/chain.ts'
+import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import { createPendingKey, type PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
 import { lend } from './lend.ts'
 

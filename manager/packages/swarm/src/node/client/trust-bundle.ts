@@ -1,10 +1,10 @@
 import { systemDigest } from '@leastwise/base/node/crypto.ts'
-import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import {
   parseTrustBundle,
   type TrustBundle,
   verifyTrustBundleRoots,
-} from '@leastwise/identity/verifying/trust-bundle.ts'
+} from '@leastwise/identity/certificate/trust-bundle.ts'
+import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import { type ParsedJoinToken, parseJoinToken } from '@leastwise/tokens/join-token.ts'
 import { verifyTrustBundle } from '@leastwise/tokens/trust-digest.ts'
 import type { Clock } from '../../ports.ts'

@@ -6,7 +6,7 @@ import {
   createServiceImplSpec,
 } from '@connectrpc/connect'
 import { createMethodUrl, type UniversalHandler } from '@connectrpc/connect/protocol'
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import { callerKey, localAddressContextKey, resetCallContextKey } from '../../access.ts'
 import { createFastPathMethod, type FastPathMethod } from '../grpc/fast-path.ts'
 import { type FastPathCall, toFetchHeaders } from '../grpc/fast-path-context.ts'

@@ -1,7 +1,7 @@
 import type { TLSSocket } from 'node:tls'
 import type { ConnectRouter } from '@connectrpc/connect'
 import type { Authorizer } from '@leastwise/identity/verifying/authorizer.ts'
-import type { PeerIdentity } from '@leastwise/identity/verifying/verify.ts'
+import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
 import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/mtls/listen-address.ts'
 import type { ServerLimits } from '../limits.ts'
 

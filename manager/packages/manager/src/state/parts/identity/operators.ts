@@ -1,4 +1,4 @@
-import type { NodeId } from '@leastwise/identity/certificate/node-identity.ts'
+import type { NodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import {
   listOperators,
   type OperatorCommand,

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { emptyImmutableMap, type ImmutableMap, lookUpEntry, valuesOfMap, withEntry } from '@leastwise/base'
 import { ClusterError, type OperatorRights } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity/certificate/zone.ts'
+import { parseZone } from '@leastwise/identity/certificate/names/zone.ts'
 import type { StatePart } from '../../state-part.ts'
 
 /** What a platform's JWT says about a job, for the audit trail. */

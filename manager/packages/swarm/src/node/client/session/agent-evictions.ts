@@ -1,5 +1,5 @@
 import { raceJobs, whenAborted } from '@leastwise/base'
-import { parseTrustBundle } from '@leastwise/identity/verifying/trust-bundle.ts'
+import { parseTrustBundle } from '@leastwise/identity/certificate/trust-bundle.ts'
 import type { HeldEvictions } from '@leastwise/membership/eviction/held-evictions.ts'
 import { createTrigger } from '@leastwise/membership/renewal/trigger.ts'
 import { nextSessionBackoff, randomFraction } from '../../../client/backoff.ts'
