@@ -45,8 +45,8 @@ const SECRETS_LINK = 'secrets[SECRETS_LINK]'
 const OWN_SYMBOL = "ca[Symbol.for('leastwise.ca.list-watch')]"
 
 it.each([
-  ['any file', 'secrets/release-orphans.ts', [HIDDEN_MEMBER, LIST_WATCH, SECRETS_LINK, OWN_SYMBOL]],
-  ['a reader', 'secrets/ca-memory.ts', [SECRETS_LINK, OWN_SYMBOL]],
+  ['any file', 'secrets/state/release-orphans.ts', [HIDDEN_MEMBER, LIST_WATCH, SECRETS_LINK, OWN_SYMBOL]],
+  ['a reader', 'secrets/state/ca-memory.ts', [SECRETS_LINK, OWN_SYMBOL]],
   ['a writer', 'open-secrets.ts', [HIDDEN_MEMBER, LIST_WATCH, OWN_SYMBOL]],
 ])('the linter keeps the links of other files out of %s', (_, file, refused) => {
   const lines = [HIDDEN_MEMBER, LIST_WATCH, SECRETS_LINK, OWN_SYMBOL, 'memory.isEvicted(nodeId)']

@@ -1,7 +1,12 @@
 // The blocks: a manager keeps secrets, and a worker gets them as files in memory.
 
 export { openSecrets } from '@leastwise/server/open-secrets.ts'
-export type { OpenSecrets, Secrets, SecretsOptions, StoredSecret } from '@leastwise/server/secrets/secrets-types.ts'
+export type {
+  OpenSecrets,
+  Secrets,
+  SecretsOptions,
+  StoredSecret,
+} from '@leastwise/server/secrets/state/secrets-types.ts'
 export type { ReceiveOptions, ReceiveSecretsOptions } from '@leastwise/worker/tasks/receive-options.ts'
 export { receiveSecrets } from '@leastwise/worker/receive-secrets.ts'
 export type { ReceivedTask, StartingTask, StartOptions } from '@leastwise/worker/tasks/task-types.ts'

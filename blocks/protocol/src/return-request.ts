@@ -1,5 +1,5 @@
 // The request of a node whose certificate has expired. TLS cannot identify that node, so the request itself names it, and
-// carries key links: signatures by which each of its keys has named the next. `ca/ca-renew.ts` verifies them.
+// carries key links: signatures by which each of its keys has named the next. `ca/nodes/renew-for-application.ts` verifies them.
 
 import { RETURN_CLAIM } from '@leastwise/base'
 import { type Csr, signCsr } from '@leastwise/identity/certificate/csr.ts'

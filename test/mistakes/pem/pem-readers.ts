@@ -11,7 +11,7 @@ import { toX509Certificate, toX509Crl } from 'leastwise/identity/x509'
 import { etcdClient } from 'leastwise/stores'
 import { mintJoinToken, parseJoinToken, redeemJoinToken, tokenRegistry, verifyTrustBundle } from 'leastwise/tokens'
 import { openJoinTokens } from 'leastwise/tokens/node'
-import { readIntermediates } from '../../../blocks/server/src/ca/ca-root.ts'
+import { readIntermediates } from '../../../blocks/server/src/ca/roots/prepare-root.ts'
 import { openImageKey } from '../../../blocks/trust/src/node/images/image-key.ts'
 import { readPublicKey } from '../../../blocks/trust/src/node/signing-keys.ts'
 import {
