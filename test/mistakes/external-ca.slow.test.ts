@@ -3,7 +3,7 @@ import { httpsPost } from 'leastwise/identity/node/parts'
 import * as identity from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { verifyIssued } from '../../blocks/external/src/ca/verify-issued.ts'
-import { secureContextOptions } from '../../blocks/mtls/src/tls/tls-options.ts'
+import { secureContextOptions } from '../../blocks/mtls/src/tls/options/tls-options.ts'
 import { goodAnswer, URL_1 } from '../blocks/external/support/external-support.ts'
 import {
   ca,

@@ -11,7 +11,7 @@ import { createPublisher, httpSource, openPublisher } from 'leastwise/trust/node
 import { describe, expect, it, vi } from 'vitest'
 import { connectExternalCa } from '../../blocks/external/src/ca/connect-external-ca.ts'
 import { clearWrapper } from '../../blocks/mtls/src/key-file/key-file.ts'
-import { secureContextOptions } from '../../blocks/mtls/src/tls/tls-options.ts'
+import { secureContextOptions } from '../../blocks/mtls/src/tls/options/tls-options.ts'
 import { goodAnswer, URL_1 } from '../blocks/external/support/external-support.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import * as cluster from './support/cluster.ts'

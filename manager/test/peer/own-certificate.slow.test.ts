@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { openManager } from 'leastwise'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { secureContextOptions } from '../../../blocks/mtls/src/tls/tls-options.ts'
+import { secureContextOptions } from '../../../blocks/mtls/src/tls/options/tls-options.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
 

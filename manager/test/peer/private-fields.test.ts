@@ -6,7 +6,7 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { createServer, type SecureContextOptions, type TLSSocket } from 'node:tls'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { secureContextOptions } from '../../../blocks/mtls/src/tls/tls-options.ts'
+import { secureContextOptions } from '../../../blocks/mtls/src/tls/options/tls-options.ts'
 import { dial } from '../../../test/blocks/mtls/support/tls-support.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
 import {

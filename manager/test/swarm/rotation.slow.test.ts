@@ -4,7 +4,7 @@ import { serverContextOptions, systemClock, systemDigest, systemRandom } from 'l
 import { joinCluster } from 'leastwise/swarm/node'
 import { trustDigestOf } from 'leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
-import { secureContextOptions } from '../../../blocks/mtls/src/tls/tls-options.ts'
+import { secureContextOptions } from '../../../blocks/mtls/src/tls/options/tls-options.ts'
 import { dockerCrossed, rootOfCluster } from '../../../test/blocks/membership/support/rotation-support.ts'
 import { testCluster } from '../../../test/support/test-authority.ts'
 import { TRUST_DIGEST_HEADER } from '../../packages/swarm/src/wire/trust-digest-header.ts'

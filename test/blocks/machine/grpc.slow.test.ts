@@ -5,7 +5,7 @@ import { connect } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
 import { openIdentity } from 'leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { secureContextOptions } from '../../../blocks/mtls/src/tls/tls-options.ts'
+import { secureContextOptions } from '../../../blocks/mtls/src/tls/options/tls-options.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import {

@@ -12,7 +12,7 @@ import {
 import { parseCertificate } from 'leastwise/identity/parts'
 import { openJoinTokens } from 'leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
-import { secureContextOptions } from '../../../blocks/mtls/src/tls/tls-options.ts'
+import { secureContextOptions } from '../../../blocks/mtls/src/tls/options/tls-options.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster } from '../../support/test-authority.ts'

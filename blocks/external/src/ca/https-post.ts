@@ -7,7 +7,11 @@ import { CERTIFICATES } from '@leastwise/identity/certificate/option-rules.ts'
 import { inWords } from '@leastwise/identity/duration.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
-import { anonymousContextOptions, patientConnect, secureContextOptions } from '@leastwise/mtls/tls/tls-options.ts'
+import {
+  anonymousContextOptions,
+  patientConnect,
+  secureContextOptions,
+} from '@leastwise/mtls/tls/options/tls-options.ts'
 import type { HttpAnswer, HttpPost, HttpRequest } from './ports.ts'
 
 /** The private key and the certificate chain that a TLS client presents. */

@@ -11,7 +11,7 @@ import {
   STRING_OR_BYTES,
   textRule,
 } from '@leastwise/base/arguments/rules.ts'
-import { pemForTls } from '@leastwise/mtls/tls/given-identity.ts'
+import { pemForTls } from '@leastwise/mtls/tls/options/given-identity.ts'
 
 /** The key of the option of `etcdClient` that allows addresses that begin with `http:`. */
 export const allowClearText: unique symbol = Symbol.for('leastwise.allowClearText')

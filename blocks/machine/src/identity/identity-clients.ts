@@ -15,22 +15,22 @@ import {
 import type { Role } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { PEER_LIMIT_RULES, type PeerLimits } from '@leastwise/identity/verifying/peer-limits.ts'
-import type { ClosableDispatcher } from '@leastwise/mtls/tls/hot-dispatcher.ts'
+import type { ClosableDispatcher } from '@leastwise/mtls/tls/clients/hot-dispatcher.ts'
 import {
   createGrpcChannel,
   type GrpcChannel,
   type GrpcModule,
   type HotGrpcOptions,
-} from '@leastwise/mtls/tls/hot-grpc.ts'
-import type { Dialer } from '@leastwise/mtls/tls/hot-tls-types.ts'
-import { allChecks, type ServerCheck } from '@leastwise/mtls/tls/server-checks.ts'
-import type { ManagerServerName } from '@leastwise/mtls/tls/tls-options.ts'
+} from '@leastwise/mtls/tls/clients/hot-grpc.ts'
 import {
   createUndiciAgents,
   type DispatcherOptions,
   type UndiciAgents,
   type UndiciModule,
-} from '@leastwise/mtls/tls/undici-agents.ts'
+} from '@leastwise/mtls/tls/clients/undici-agents.ts'
+import { allChecks, type ServerCheck } from '@leastwise/mtls/tls/options/server-checks.ts'
+import type { ManagerServerName } from '@leastwise/mtls/tls/options/tls-options.ts'
+import type { Dialer } from '@leastwise/mtls/tls/renewal/hot-tls-types.ts'
 import { createClientCache } from './client-cache.ts'
 import { checksFor, poolKeyOf, readWantedServer } from './wanted-server.ts'
 

@@ -2,7 +2,7 @@
 
 import { parseCsr } from '@leastwise/identity/certificate/csr.ts'
 import type { PendingKey } from '@leastwise/mtls/key-file/next-key.ts'
-import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
+import type { TlsIdentity } from '@leastwise/mtls/tls/options/tls-options.ts'
 import { type Credentials, credentialsOf } from '@leastwise/protocol/credentials.ts'
 import type { IdentityRecord } from './identity-record.ts'
 

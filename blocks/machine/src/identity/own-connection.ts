@@ -5,9 +5,9 @@ import { Agent, type AgentOptions, type RequestOptions } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { type ConnectionOptions, connect as startTls } from 'node:tls'
 import { openStreamTunnel } from '@leastwise/mtls/streams/stream-tunnel.ts'
-import { HANDSHAKE_TIMEOUT_MS } from '@leastwise/mtls/tls/hot-tls.ts'
-import type { Dialer } from '@leastwise/mtls/tls/hot-tls-types.ts'
-import { secureWithin } from '@leastwise/mtls/tls/secure-within.ts'
+import { secureWithin } from '@leastwise/mtls/tls/connections/secure-within.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '@leastwise/mtls/tls/renewal/hot-tls.ts'
+import type { Dialer } from '@leastwise/mtls/tls/renewal/hot-tls-types.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
 
 export type Connect = JoiningIdentityOptions['connect']

@@ -2,7 +2,7 @@
 
 import type { Duplex } from 'node:stream'
 import { errorCodeOf } from '@leastwise/base'
-import { provenNodeOf } from '@leastwise/mtls/tls/kept-verification.ts'
+import { provenNodeOf } from '@leastwise/mtls/tls/peers/kept-verification.ts'
 import type { Emit } from '@leastwise/storage/block/block-events.ts'
 import { socketOf } from './identity-servers.ts'
 

@@ -15,7 +15,7 @@ import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import { MAX_TRUST_BUNDLE_BYTES } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
-import { patientConnect } from '@leastwise/mtls/tls/tls-options.ts'
+import { patientConnect } from '@leastwise/mtls/tls/options/tls-options.ts'
 import { readPem } from '@leastwise/protocol/given-files.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
 

@@ -7,7 +7,7 @@ import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts
 import { roleName } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { hasPeerLimits, PEER_LIMIT_RULES, type PeerLimits } from '@leastwise/identity/verifying/peer-limits.ts'
-import type { ManagerServerName } from '@leastwise/mtls/tls/tls-options.ts'
+import type { ManagerServerName } from '@leastwise/mtls/tls/options/tls-options.ts'
 import { certifiedZone } from '@leastwise/protocol/certified-zone.ts'
 
 /** Checks the argument that names a server. The default is any manager. */

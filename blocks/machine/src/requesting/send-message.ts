@@ -12,7 +12,7 @@ import { MAX_TRUST_BUNDLE_BYTES } from '@leastwise/identity/certificate/trust-bu
 import { IDENTITY_ERROR_CODES, IdentityError } from '@leastwise/identity/errors.ts'
 import { requestOnOwnRoute } from '@leastwise/mtls/http/replaced-agents.ts'
 import { unreachable } from '@leastwise/mtls/streams/stream-tunnel.ts'
-import { HANDSHAKE_TIMEOUT_MS } from '@leastwise/mtls/tls/hot-tls.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '@leastwise/mtls/tls/renewal/hot-tls.ts'
 import { askForHeartbeats } from '@leastwise/protocol/heartbeats.ts'
 import { isRefusalCode, type Message, parseMessage, ROUTES_PATH, type RouteName } from '@leastwise/protocol/messages.ts'
 import type { IdentityRequestOptions } from '@leastwise/protocol/request-types.ts'

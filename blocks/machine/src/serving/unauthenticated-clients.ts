@@ -2,7 +2,7 @@
 // flood must push out its own connections, and none of a member.
 
 import type { Socket } from 'node:net'
-import { plainSocketOf } from '@leastwise/mtls/tls/private-fields.ts'
+import { plainSocketOf } from '@leastwise/mtls/tls/connections/private-fields.ts'
 
 // Limit: unauthenticated clients of `serveHttps`. Beyond it: the oldest of the busiest address is cut.
 export const MAX_UNAUTHENTICATED = 1024

@@ -4,7 +4,7 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
-import { underlyingStreamOf } from '../tls/private-fields.ts'
+import { underlyingStreamOf } from '../tls/connections/private-fields.ts'
 
 /** A stream on the manager's side. It imitates the properties of a TCP socket that the connection limits use. */
 export interface AcceptedTunnel {

@@ -13,8 +13,8 @@ import { parseTrustBundle } from '@leastwise/identity/certificate/trust-bundle.t
 import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
-import type { ManagerTrust } from '@leastwise/mtls/tls/manager-check.ts'
-import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
+import type { TlsIdentity } from '@leastwise/mtls/tls/options/tls-options.ts'
+import type { ManagerTrust } from '@leastwise/mtls/tls/peers/manager-check.ts'
 import { readEvictionsPemBlock } from './known-evictions.ts'
 
 /**

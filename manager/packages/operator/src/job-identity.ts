@@ -13,7 +13,7 @@ import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts
 import { createCsr } from '@leastwise/identity/certificate/csr.ts'
 import { parseClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
-import { anonymousContextOptions } from '@leastwise/mtls/tls/tls-options.ts'
+import { anonymousContextOptions } from '@leastwise/mtls/tls/options/tls-options.ts'
 import {
   createJoinTokenWithZeroSecret,
   createRuleJoin,

@@ -21,7 +21,7 @@ import {
 } from 'leastwise/identity/node'
 import { hotTls } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
-import { hiddenKey } from '../../../../blocks/mtls/src/tls/hidden-key.ts'
+import { hiddenKey } from '../../../../blocks/mtls/src/tls/options/hidden-key.ts'
 import { parseCertificate as parseCertificateStrictly } from '../../../../packages/identity/src/certificate/certificate.ts'
 import { parseCertificateChain as parseCertificateChainStrictly } from '../../../../packages/identity/src/certificate/chain.ts'
 import { MAX_CSR_BYTES, parseCsr as parseCsrStrictly } from '../../../../packages/identity/src/certificate/csr.ts'

@@ -45,7 +45,7 @@ import {
   operatorEvents,
   operatorWithId,
 } from '../../../../blocks/membership/src/operator/operators.ts'
-import { operatorServerOptions } from '../../../../blocks/mtls/src/tls/operator-of.ts'
+import { operatorServerOptions } from '../../../../blocks/mtls/src/tls/servers/operator-of.ts'
 import {
   authorityKeyId,
   basicConstraints,

@@ -24,7 +24,7 @@ import {
 import { evictionBook, viewOf } from 'leastwise/identity/parts'
 import * as undici from 'undici'
 import { onTestFinished } from 'vitest'
-import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-options.ts'
+import { secureContextOptions } from '../../../../blocks/mtls/src/tls/options/tls-options.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 import { closedAtEnd, memoryCa, newGrant } from '../../machine/support.ts'
 import {

@@ -22,7 +22,7 @@ import {
 } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { member } from '../../../../blocks/membership/src/membership/member-authorizer.ts'
-import { secureContextOptions } from '../../../../blocks/mtls/src/tls/tls-options.ts'
+import { secureContextOptions } from '../../../../blocks/mtls/src/tls/options/tls-options.ts'
 import { crossSigned } from '../../../packages/identity/support/cross-signed.ts'
 import { type TestCluster, type TestNode, testCluster, testClusterId } from '../../../support/test-authority.ts'
 import { thrownBy } from '../../../support/thrown-by.ts'

@@ -10,7 +10,7 @@ import {
   validateOptions,
 } from '@leastwise/contract'
 import { parseService } from '@leastwise/contract/secrets/parse-service.ts'
-import { followCertificate } from '@leastwise/mtls/tls/login-options.ts'
+import { followCertificate } from '@leastwise/mtls/tls/drivers/login-options.ts'
 import { lend } from '@leastwise/swarm/node/client/lend.ts'
 import { type CredentialCache, createCredentialCache } from './credential-cache.ts'
 import type { IdentityBundle, ServiceIdentity } from './identity-api.ts'

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls'
 import { createDeadline, createNotifier, type JoinedSignal, joinSignals } from '@leastwise/base'
 import { errorCodeOf, formatLabels, hasAllLabels, type NodeLabels } from '@leastwise/contract'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
-import { provenChainOf } from '@leastwise/mtls/tls/kept-verification.ts'
+import { provenChainOf } from '@leastwise/mtls/tls/peers/kept-verification.ts'
 import { type CheckedSocket, IDENTIFY_EVENT, type RequestPeer } from '@leastwise/peer'
 import type { ServingManager } from '../startup/serving.ts'
 

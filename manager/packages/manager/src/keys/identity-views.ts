@@ -1,7 +1,7 @@
 import { ClusterError } from '@leastwise/contract'
 import type { ClientIdentity } from '@leastwise/external/ca/https-post.ts'
 import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
-import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
+import type { TlsIdentity } from '@leastwise/mtls/tls/options/tls-options.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
 
 export const certificateValidityOf = ({

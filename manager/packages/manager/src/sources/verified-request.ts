@@ -1,5 +1,5 @@
 import { type HttpRequestOptions, type HttpResponse, sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
-import { patientConnect } from '@leastwise/mtls/tls/tls-options.ts'
+import { patientConnect } from '@leastwise/mtls/tls/options/tls-options.ts'
 import { sourceFailedError } from './source-failed.ts'
 
 /**

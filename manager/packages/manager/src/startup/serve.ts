@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { resolve } from 'node:path'
 import { ClusterError, type EventStream, formatAddress, type ManagerAnnouncement } from '@leastwise/contract'
-import type { OperatorTrust } from '@leastwise/mtls/tls/operator-of.ts'
+import type { OperatorTrust } from '@leastwise/mtls/tls/servers/operator-of.ts'
 import { createOperations } from '../operations/all-operations.ts'
 import type { FindResponder } from '../operations/dispatch.ts'
 import { createHealthConditionTracker } from '../operations/health/condition-tracker.ts'

@@ -6,9 +6,9 @@ import { checkNoInheritedZone, copySettings, lendFields, readField } from '@leas
 import { asError, errorCodeOf, type NodeLabels } from '@leastwise/contract'
 import type { Role } from '@leastwise/identity/certificate/names/node-identity.ts'
 import type { PeerIdentity } from '@leastwise/identity/verifying/verify-peer.ts'
-import { hotTls } from '@leastwise/mtls/tls/hot-tls.ts'
-import type { DialOptions, HotTls, OwnedHotTls } from '@leastwise/mtls/tls/hot-tls-types.ts'
-import type { TlsIdentity } from '@leastwise/mtls/tls/tls-options.ts'
+import type { TlsIdentity } from '@leastwise/mtls/tls/options/tls-options.ts'
+import { hotTls } from '@leastwise/mtls/tls/renewal/hot-tls.ts'
+import type { DialOptions, HotTls, OwnedHotTls } from '@leastwise/mtls/tls/renewal/hot-tls-types.ts'
 import { underlyingSocketOf } from '../private-fields.ts'
 import { createEndlessStreams } from './endless-streams.ts'
 

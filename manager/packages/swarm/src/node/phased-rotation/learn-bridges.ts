@@ -9,9 +9,9 @@ import type { ClusterId } from '@leastwise/identity/certificate/names/node-ident
 import { CERTIFICATES, ROOTS, SIGNAL } from '@leastwise/identity/certificate/option-rules.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
-import { verifyServer } from '@leastwise/mtls/tls/manager-check.ts'
-import { certificateOf, presentedChain } from '@leastwise/mtls/tls/peer-of.ts'
-import { anonymousContextOptions, type ManagerServerName } from '@leastwise/mtls/tls/tls-options.ts'
+import { anonymousContextOptions, type ManagerServerName } from '@leastwise/mtls/tls/options/tls-options.ts'
+import { verifyServer } from '@leastwise/mtls/tls/peers/manager-check.ts'
+import { certificateOf, presentedChain } from '@leastwise/mtls/tls/peers/peer-of.ts'
 import { selfIssuedBridges } from '../../phased-rotation/self-issued-bridges.ts'
 
 /** Options of {@link learnBridges}: the manager's address, and the roots that are already trusted. */

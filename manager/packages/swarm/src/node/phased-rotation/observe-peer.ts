@@ -4,8 +4,13 @@ import type { TLSSocket } from 'node:tls'
 import { readNow, readPureOptions } from '@leastwise/base'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import type { RootObservation } from '@leastwise/membership/rotation/rotation-messages.ts'
-import { provenChainOf } from '@leastwise/mtls/tls/kept-verification.ts'
-import { CONNECTION_TRUST_RULES, certificateOf, type PeerTrust, presentedChain } from '@leastwise/mtls/tls/peer-of.ts'
+import { provenChainOf } from '@leastwise/mtls/tls/peers/kept-verification.ts'
+import {
+  CONNECTION_TRUST_RULES,
+  certificateOf,
+  type PeerTrust,
+  presentedChain,
+} from '@leastwise/mtls/tls/peers/peer-of.ts'
 import { observePresented } from '../../phased-rotation/observe.ts'
 
 /**

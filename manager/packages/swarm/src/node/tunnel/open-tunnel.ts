@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream'
 import { copyArgument, USER_AGENT_HEADER } from '@leastwise/base'
 import { ProxyRefusal } from '@leastwise/mtls/http/proxy-tunnel.ts'
-import { patientConnect } from '@leastwise/mtls/tls/tls-options.ts'
+import { patientConnect } from '@leastwise/mtls/tls/options/tls-options.ts'
 import { checkManagerUrl } from '../../client/address.ts'
 import { TunnelError } from '../../errors.ts'
 import { forwardProxyFor } from './proxy-agent.ts'
