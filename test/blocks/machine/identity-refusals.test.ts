@@ -9,7 +9,7 @@ import {
 } from 'leastwise/identity/node'
 import { type ClusterId, issueCertificate, parseCsr } from 'leastwise/identity/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { joinAndSave } from '../../../blocks/machine/src/identity/join.ts'
+import { joinAndSave } from '../../../blocks/machine/src/identity/joining/join.ts'
 import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'

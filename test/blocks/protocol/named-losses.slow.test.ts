@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { type Identity, memoryStore, openIdentity } from 'leastwise/identity/node'
 import { expect, it, vi } from 'vitest'
-import { trackNamedLosses } from '../../../blocks/machine/src/identity/named-losses.ts'
+import { trackNamedLosses } from '../../../blocks/machine/src/identity/evictions/named-losses.ts'
 import { noEvictions } from '../../../blocks/membership/src/eviction/eviction-view.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { setTimeout as pause } from 'node:timers/promises'
 import { memoryStore } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
-import { createRotationWait } from '../../../blocks/machine/src/identity/rotation-wait.ts'
+import { createRotationWait } from '../../../blocks/machine/src/identity/renewal/rotation-wait.ts'
 import { until } from '../../support/until.ts'
 import { DOWN, type MachineOptions, openServer, V1 } from './support.ts'
 

@@ -10,7 +10,7 @@ import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { sleepOrWake } from '@leastwise/membership/renewal/sleep-or-wake.ts'
 import { createRequestDeadline } from '@leastwise/protocol/credentials.ts'
 import type { Message } from '@leastwise/protocol/messages.ts'
-import type { IdentityEvictions } from '../identity/identity-evictions.ts'
+import type { IdentityEvictions } from '../identity/evictions/identity-evictions.ts'
 import type { Identity } from '../identity/identity-types.ts'
 import { isOutage } from './server-list.ts'
 

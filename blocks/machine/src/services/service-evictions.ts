@@ -6,7 +6,7 @@ import { emitWarning } from '@leastwise/base/node/warning.ts'
 import { isNodeId, type NodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { type EvictionSet, withEvictions, withLongestLasting } from '@leastwise/membership/eviction/eviction-set.ts'
 import { encodeEvictionView } from '@leastwise/membership/eviction/view-codec.ts'
-import type { IdentityEvictions } from '../identity/identity-evictions.ts'
+import type { IdentityEvictions } from '../identity/evictions/identity-evictions.ts'
 
 export type WorkerEvictions = Pick<IdentityEvictions, 'held' | 'namedLosses'>
 

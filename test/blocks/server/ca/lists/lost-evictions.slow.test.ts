@@ -1,6 +1,9 @@
 import { createManualClock, memoryStore, openCa } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { createLostReports, watchLostEvictions } from '../../../../../blocks/machine/src/identity/lost-evictions.ts'
+import {
+  createLostReports,
+  watchLostEvictions,
+} from '../../../../../blocks/machine/src/identity/evictions/lost-evictions.ts'
 import { until } from '../../../../support/until.ts'
 import { copyOf, restoreWarnings } from '../../../machine/return-support.ts'
 import { closedAtEnd, newCsr, newGrant, testMachine, wrong } from '../../../machine/support.ts'
