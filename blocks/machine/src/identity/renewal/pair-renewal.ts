@@ -1,9 +1,7 @@
-// Keeps the host certificate of an identity current. That is a TLS server certificate for the machine's DNS names, for
-// clients such as browsers. It has its own key, because a web server holds that key. A pair is the chain with that key.
+// Keeps a pair current, which is a chain with its own key: the host certificate of an identity, or the certificate of
+// a service. A host certificate is a TLS server certificate for the machine's DNS names, whose key a web server holds.
 //
 // The identity also has its own certificate as a node. "Renewing the node" means a renewal of that one.
-//
-// The certificate of each service is renewed by this code too.
 
 import {
   awaitUnlessAborted,
@@ -34,9 +32,11 @@ export type AskHost = (csr: string, signal: AbortSignal) => Promise<string>
 
 type Listener = (pair: HostPair) => unknown
 
-interface HostParts {
+interface PairParts {
   /** What the errors call the certificate. */
   readonly subject: 'host certificate' | 'service certificate'
+  /** What the errors call the listener. */
+  readonly listenerName: string
   /** Stores the pair for a start during an outage. It is null for a service, whose key must not reach a disk. */
   readonly file: IdentityFile | null
   readonly clock: Clock
@@ -49,7 +49,7 @@ interface HostParts {
   readonly report: (error: unknown) => void
 }
 
-export interface HostRenewal {
+export interface PairRenewal {
   /** Resolves after the first call of the listener, and goes on until the identity closes. */
   readonly watch: (ask: AskHost, listener: Listener) => Promise<void>
   /** Does nothing without a listener. */
@@ -75,7 +75,7 @@ const isDenied = (error: unknown): boolean =>
   ['NODE_EVICTED', 'NODE_HAS_NO_HOSTS', 'NODE_HAS_NO_SERVICE'].includes(errorCodeOf(error) ?? '')
 
 /** A wrong answer must not replace a certificate that works. */
-function checkIssued({ subject, clock }: HostParts, leaf: Certificate, publicKey: Uint8Array): void {
+function checkIssued({ subject, clock }: PairParts, leaf: Certificate, publicKey: Uint8Array): void {
   if (!equalBytes(leaf.publicKey, publicKey))
     throw new IdentityError('ISSUED_KEY_MISMATCH', `the new ${subject} is for another key; check the server`)
   if (!isWithin(leaf, clock.now()))
@@ -90,7 +90,7 @@ function checkIssued({ subject, clock }: HostParts, leaf: Certificate, publicKey
  * then renews the node, and asks once more.
  */
 const renewingFirst =
-  (ask: AskHost, { renewNode }: HostParts): AskHost =>
+  (ask: AskHost, { renewNode }: PairParts): AskHost =>
   async (csr, signal) =>
     await ask(csr, signal).catch(async (error: unknown) => {
       if (!['NODE_UNKNOWN', 'PEER_WRONG_ROLE'].includes(errorCodeOf(error) ?? '')) throw error
@@ -98,7 +98,7 @@ const renewingFirst =
       return await ask(csr, signal)
     })
 
-async function requestPairNow(parts: HostParts, ask: AskHost, timeoutMs: number): Promise<HostPair> {
+async function requestPairNow(parts: PairParts, ask: AskHost, timeoutMs: number): Promise<HostPair> {
   const { subject, file, clock, closed, report } = parts
   // Only a start during an outage needs the stored copy, so a full disk must not let the certificate expire.
   const store = async (host: HostPair | null): Promise<void> => await file?.update(() => ({ host })).catch(report)
@@ -118,13 +118,13 @@ async function requestPairNow(parts: HostParts, ask: AskHost, timeoutMs: number)
   }
 }
 
-async function requestPair(parts: HostParts, ask: AskHost, timeoutMs: number): Promise<HostPair> {
+async function requestPair(parts: PairParts, ask: AskHost, timeoutMs: number): Promise<HostPair> {
   const request = async (): Promise<HostPair> => await requestPairNow(parts, ask, timeoutMs)
   return await (parts.inTurn?.(request) ?? request())
 }
 
 /** Asks for a new pair. With a valid stored one, it waits only briefly, and then uses that and renews later. */
-async function firstPair(parts: HostParts, ask: AskHost, requestRenewal: () => void): Promise<HostPair> {
+async function firstPair(parts: PairParts, ask: AskHost, requestRenewal: () => void): Promise<HostPair> {
   const { file, clock, report } = parts
   const host = file?.record().host
   if (!host || !isWithin(leafIn(host.cert), clock.now())) return await requestPair(parts, ask, REQUEST_TIMEOUT_MS)
@@ -137,12 +137,16 @@ async function firstPair(parts: HostParts, ask: AskHost, requestRenewal: () => v
 }
 
 /** Gives the pair to the application's listener, and returns its validity, by which the next renewal is planned. */
-async function deliver({ clock, closed }: HostParts, listener: Listener, pair: HostPair): Promise<Validity> {
+async function deliver(
+  { clock, closed, listenerName }: PairParts,
+  listener: Listener,
+  pair: HostPair,
+): Promise<Validity> {
   closed.throwIfAborted()
   using deadline = createDeadline(closed, REQUEST_TIMEOUT_MS, clock)
   await awaitUnlessAborted(Promise.resolve(listener({ ...pair })), deadline.signal).catch((cause: unknown) => {
     if (!deadline.signal.aborted || closed.aborted) throw cause
-    throw new TypeError('the listener of watchHostCertificate has not ended in a minute; let it return sooner')
+    throw new TypeError(`${listenerName} has not ended in a minute; let it return sooner`)
   })
   return leafIn(pair.cert)
 }
@@ -154,7 +158,7 @@ interface Watch extends Pick<Trigger, 'wake'> {
 }
 
 /** Renews the pair until the identity closes, and gives each new one to the listener. */
-async function keepRenewing(parts: HostParts, { ask, listener, wake }: Watch, first: Validity): Promise<void> {
+async function keepRenewing(parts: PairParts, { ask, listener, wake }: Watch, first: Validity): Promise<void> {
   const { clock, closed, report } = parts
   let currentCertificate = first
   let wasDenied = false
@@ -178,7 +182,7 @@ async function keepRenewing(parts: HostParts, { ask, listener, wake }: Watch, fi
 }
 
 /** Renews the host certificate of an identity: in time, at each start, and after each renewal of the node. */
-export function createHostRenewal(parts: HostParts): HostRenewal {
+export function createPairRenewal(parts: PairParts): PairRenewal {
   const { closed, report } = parts
   const { request: requestRenewal, wake } = createTrigger()
   let isWatched = false
