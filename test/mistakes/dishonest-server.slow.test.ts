@@ -11,7 +11,7 @@ import { createManualClock, memoryStore, openIdentity } from 'leastwise/identity
 import { completeSet } from 'leastwise/secrets'
 import { receiveSecrets } from 'leastwise/secrets/node'
 import { expect, it, vi } from 'vitest'
-import { createEndReports } from '../../blocks/worker/src/tasks/ended-tasks.ts'
+import { createEndReports } from '../../blocks/worker/src/tasks/runs/ended-tasks.ts'
 import { closeLater, listen, openHonestServer, WRONG_VALUES } from './support/dishonest.ts'
 
 type Lie = (request: { csr: string }, response: ServerResponse) => object | Promise<object>

@@ -8,9 +8,9 @@ import type { StdioOptions } from 'node:child_process'
 import { accessSync, closeSync, constants, existsSync, openSync, readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { unavailable } from '@leastwise/secrets/node/system-error.ts'
-import { findProgram, lacksOption } from '../system/system-programs.ts'
 import type { IsolationPlan } from './isolation-request.ts'
 import { carried, launchScript } from './isolation-script.ts'
+import { findProgram, lacksOption } from './system-programs.ts'
 
 /** `O_CLOEXEC` as proc_pid_fdinfo(5) shows it. */
 const CLOSED_ON_EXEC = 0o2000000

@@ -2,7 +2,7 @@
 // task. The versions and settings that this file reads only choose the message.
 
 import { existsSync, readFileSync } from 'node:fs'
-import { findProgram, lacksOption } from '../system/system-programs.ts'
+import { findProgram, lacksOption } from './system-programs.ts'
 
 function readSetting(path: string): string | null {
   try {

@@ -15,8 +15,8 @@ import { chooseTmpfs } from '@leastwise/secrets/node/tmpfs/choose-tmpfs.ts'
 import { openTmpfsMount, TMPFS_MOUNT_OPTIONS, type TmpfsMount } from '@leastwise/secrets/node/tmpfs/tmpfs-mount.ts'
 import type { ExchangeableMount } from '@leastwise/secrets/ports.ts'
 import { checkTarget } from '@leastwise/secrets/reference.ts'
+import { findProgram } from '../isolation/system-programs.ts'
 import { startKeeper } from '../processes/process-watch.ts'
-import { findProgram } from '../system/system-programs.ts'
 import { SOCKET_SUFFIX, wipeAbandonedRoots, wipeOtherRoots } from './abandoned-roots.ts'
 
 /** A directory for secret files (a delivery root) that is wiped when this process ends. */

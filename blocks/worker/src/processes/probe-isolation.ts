@@ -15,9 +15,9 @@ import type { TmpfsMount } from '@leastwise/secrets/node/tmpfs/tmpfs-mount.ts'
 import { Secret } from '@leastwise/secrets/secret.ts'
 import type { IsolationCapabilities, IsolationLevel, IsolationProgram } from '../isolation/isolation-capabilities.ts'
 import type { IsolationRequest } from '../isolation/isolation-request.ts'
+import { findProgram, PROGRAM_DIRECTORIES } from '../isolation/system-programs.ts'
 import { planIsolation } from '../isolation/task-isolation.ts'
 import { drawTaskUser } from '../isolation/task-user.ts'
-import { findProgram, PROGRAM_DIRECTORIES } from '../system/system-programs.ts'
 import { startTask } from './start-task.ts'
 
 /** Options of {@link probeIsolation}. */

@@ -5,7 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { withoutPrototype } from '@leastwise/base'
 import { hasProcFile } from '@leastwise/base/node/platform.ts'
 import { withoutInheritedFiles } from '../isolation/inheritance.ts'
-import { findProgram } from '../system/system-programs.ts'
+import { findProgram } from '../isolation/system-programs.ts'
 
 /** A task is killed at the latest when the thread that has started it ends, or when that thread's process does. */
 export type LatestEnd = 'thread' | 'process'

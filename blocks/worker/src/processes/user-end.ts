@@ -3,8 +3,8 @@
 // A small shell process, the keeper, does the killing, so that it also happens if the worker is killed. `isDrawn` says
 // that a user id is from the range that only tasks use.
 
+import { findProgram } from '../isolation/system-programs.ts'
 import { isDrawn } from '../isolation/task-user.ts'
-import { findProgram } from '../system/system-programs.ts'
 import { type LatestEnd, startKeeper, watchFunctions } from './process-watch.ts'
 import { endProcessesOf, systemProcesses } from './task-processes.ts'
 

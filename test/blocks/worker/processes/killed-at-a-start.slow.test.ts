@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { findProgram } from '../../../../blocks/worker/src/system/system-programs.ts'
+import { findProgram } from '../../../../blocks/worker/src/isolation/system-programs.ts'
 import { requires } from '../../../support/probes.ts'
 import { until } from '../../../support/until.ts'
 

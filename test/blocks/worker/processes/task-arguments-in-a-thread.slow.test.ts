@@ -5,7 +5,7 @@ import { requires } from '../../../support/probes.ts'
 
 vi.mock(import('node:worker_threads'), async (original) => ({ ...(await original()), isMainThread: false }))
 // The `setpriv` of BusyBox gets no `--pdeathsig`, so that of the task is the first one.
-vi.mock(import('../../../../blocks/worker/src/system/system-programs.ts'), async (original) => ({
+vi.mock(import('../../../../blocks/worker/src/isolation/system-programs.ts'), async (original) => ({
   ...(await original()),
   lacksOption: () => true,
 }))

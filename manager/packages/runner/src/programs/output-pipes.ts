@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { Socket } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { findProgram } from '@leastwise/worker/system/system-programs.ts'
+import { findProgram } from '@leastwise/worker/isolation/system-programs.ts'
 
 /** The pipes for a command's output. Dispose of this object after the command has started. */
 export interface OutputPipes extends Disposable {
