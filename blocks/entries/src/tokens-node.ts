@@ -23,10 +23,15 @@ export {
   postgresStore,
   redisStore,
   sqliteStore,
-} from '@leastwise/storage/stores/ready-stores.ts'
-export { storeTables } from '@leastwise/storage/stores/store-tables.ts'
-export type { MongoHandle, RedisHandle, SqlHandle, SqliteHandle } from '@leastwise/storage/stores/database-handles.ts'
-export type { ReadyStore, SqlStoreOptions, StoreOptions } from '@leastwise/storage/stores/store-options.ts'
+} from '@leastwise/storage/stores/databases/ready-stores.ts'
+export { storeTables } from '@leastwise/storage/stores/databases/store-tables.ts'
+export type {
+  MongoHandle,
+  RedisHandle,
+  SqlHandle,
+  SqliteHandle,
+} from '@leastwise/storage/stores/databases/database-handles.ts'
+export type { ReadyStore, SqlStoreOptions, StoreOptions } from '@leastwise/storage/stores/databases/store-options.ts'
 
 // Tests without a disk, and without waiting
 export { checkStore } from '@leastwise/storage/stores/check-store.ts'

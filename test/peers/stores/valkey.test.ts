@@ -1,5 +1,5 @@
 import { rmSync } from 'node:fs'
-import { isStoreFull } from '@leastwise/storage/stores/failure-reason.ts'
+import { isStoreFull } from '@leastwise/storage/failures/failure-reason.ts'
 import { checkStore, type RedisHandle, redisStore } from 'leastwise/identity/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'

@@ -2,8 +2,8 @@
 
 import { checkArgument, readOptions } from '@leastwise/base/arguments/read-options.ts'
 import { having, oneOf, optional, POSITIVE_WHOLE_NUMBER, textRule } from '@leastwise/base/arguments/rules.ts'
-import { loadOnFirstCall } from '@leastwise/storage/stores/load-on-first-call.ts'
-import type { ReadyStore, StoreOptions } from '@leastwise/storage/stores/store-options.ts'
+import { loadOnFirstCall } from '@leastwise/storage/stores/databases/load-on-first-call.ts'
+import type { ReadyStore, StoreOptions } from '@leastwise/storage/stores/databases/store-options.ts'
 import type { EtcdClient } from './etcd.ts'
 
 /** The options of `etcdStore`. */

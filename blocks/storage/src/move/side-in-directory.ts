@@ -8,9 +8,9 @@ import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { replaceAtomically, syncDirectory } from '@leastwise/base/node/replace-atomically.ts'
 import type { Block } from '../block/open-block.ts'
-import { encodeMarker, markerIn } from '../state/move-marker.ts'
-import { createHeader, decodeStateFile, encodeStateFile, NEWEST_VERSIONS } from '../state/state-file-codec.ts'
-import { readIfPresent } from '../state/state-file-io.ts'
+import { readIfPresent } from '../state/in-file/state-file-io.ts'
+import { encodeMarker, markerIn } from '../state/records/move-marker.ts'
+import { createHeader, decodeStateFile, encodeStateFile, NEWEST_VERSIONS } from '../state/records/state-file-codec.ts'
 import type { Side } from './side.ts'
 
 // Limit: events of one block that `moveBlocks` takes from or to a directory. Beyond it: `STATE_TOO_LARGE`.

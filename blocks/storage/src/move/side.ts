@@ -2,7 +2,7 @@
 // interface. A marker on each side records how far the move has come: `reserved` in a target that waits for its state,
 // and `moved` in a source that no server may open any more.
 
-import type { MoveMarker } from '../state/move-marker.ts'
+import type { MoveMarker } from '../state/records/move-marker.ts'
 
 /** The decrypted state of a block. */
 export interface Content {

@@ -4,10 +4,10 @@
 
 import { existsSync } from 'node:fs'
 import type { Block, BlockName } from '../block/open-block.ts'
-import { callStore } from './call-store.ts'
-import { openStateFile } from './state-file.ts'
-import { openStateInStore } from './state-in-store.ts'
-import type { BlockState, StateRules } from './state-types.ts'
+import type { BlockState, StateRules } from './commits/state-types.ts'
+import { openStateFile } from './in-file/state-file.ts'
+import { openStateInStore } from './in-store/state-in-store.ts'
+import { callStore } from './store-calls/call-store.ts'
 
 /** Opens the state of a block in its directory or its store, and creates the state if it is missing. */
 export async function openBlockState<State, Event>(

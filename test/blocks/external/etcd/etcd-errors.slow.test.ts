@@ -3,7 +3,7 @@ import { Code, ConnectError } from '@connectrpc/connect'
 import { type EtcdClientOptions, etcdClient, etcdStore } from 'leastwise/stores'
 import { expect, it, onTestFinished } from 'vitest'
 import { statusError } from '../../../../blocks/external/src/etcd/etcd-status.ts'
-import { reasonOfStoreFailure } from '../../../../blocks/storage/src/stores/failure-reason.ts'
+import { reasonOfStoreFailure } from '../../../../blocks/storage/src/failures/failure-reason.ts'
 import { listen } from '../../machine/support.ts'
 import { DOWN, openServer } from '../../protocol/support.ts'
 

@@ -4,13 +4,13 @@ import { createSerialQueue } from '@leastwise/base'
 import { IdentityError } from 'leastwise/identity'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Block, openBlock } from '../../../../blocks/storage/src/block/open-block.ts'
-import { callStore } from '../../../../blocks/storage/src/state/call-store.ts'
 import {
   openRecord,
   type Position,
   sealEvents,
   sealSnapshot,
-} from '../../../../blocks/storage/src/state/store-records.ts'
+} from '../../../../blocks/storage/src/state/records/store-records.ts'
+import { callStore } from '../../../../blocks/storage/src/state/store-calls/call-store.ts'
 import type { Store } from '../../../../blocks/storage/src/stores/store.ts'
 import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'

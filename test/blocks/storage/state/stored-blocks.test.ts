@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it, vi } from 'vitest'
 import { openBox, sealBox } from '../../../../blocks/storage/src/block/aes-box.ts'
-import { ALWAYS_IN_PARTS } from '../../../../blocks/storage/src/state/part-format.ts'
-import { storeInParts } from '../../../../blocks/storage/src/state/record-parts.ts'
+import { ALWAYS_IN_PARTS } from '../../../../blocks/storage/src/state/store-calls/part-format.ts'
+import { storeInParts } from '../../../../blocks/storage/src/state/store-calls/record-parts.ts'
 
 describe('the encrypted state of a block', () => {
   const key = randomBytes(32)

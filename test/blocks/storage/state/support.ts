@@ -1,7 +1,7 @@
 import { onTestFinished, vi } from 'vitest'
 import { type BlockOptions, openBlock, type WithStorage } from '../../../../blocks/storage/src/block/open-block.ts'
 import { openBlockState } from '../../../../blocks/storage/src/state/block-state.ts'
-import type { StateRules } from '../../../../blocks/storage/src/state/state-types.ts'
+import type { StateRules } from '../../../../blocks/storage/src/state/commits/state-types.ts'
 import type { Store } from '../../../../blocks/storage/src/stores/store.ts'
 import { testStore } from '../../../support/test-store.ts'
 

@@ -1,11 +1,11 @@
 import { describe, expect, it, vi } from 'vitest'
-import { isStoreFull } from '../../../../blocks/storage/src/stores/failure-reason.ts'
+import { isStoreFull } from '../../../../blocks/storage/src/failures/failure-reason.ts'
 import {
   mysqlStore,
   postgresStore,
   redisStore,
   sqliteStore,
-} from '../../../../blocks/storage/src/stores/ready-stores.ts'
+} from '../../../../blocks/storage/src/stores/databases/ready-stores.ts'
 import type { Store } from '../../../../blocks/storage/src/stores/store.ts'
 import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'

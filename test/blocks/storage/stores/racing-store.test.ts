@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { checkStore, memoryStore, type Store } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
-import { isStoreFull } from '../../../../blocks/storage/src/stores/failure-reason.ts'
+import { isStoreFull } from '../../../../blocks/storage/src/failures/failure-reason.ts'
 
 /** It checks the last index, and later inserts under a unique index. */
 function twoStepStore(): Store {

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { mongoStore, mysqlStore, postgresStore, sqliteStore } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
-import { withoutPileUp } from '../../../../blocks/storage/src/stores/sql-retries.ts'
-import { query } from '../../../../blocks/storage/src/stores/sql-statements.ts'
+import { withoutPileUp } from '../../../../blocks/storage/src/stores/databases/sql-retries.ts'
+import { query } from '../../../../blocks/storage/src/stores/databases/sql-statements.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { collectWarnings } from '../../../support/warnings.ts'
 

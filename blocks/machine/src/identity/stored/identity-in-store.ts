@@ -13,7 +13,7 @@ import { decodeEvictionView, encodeEvictionView } from '@leastwise/membership/ev
 import type { EvictionFile } from '@leastwise/mtls/key-file/eviction-file.ts'
 import type { Block } from '@leastwise/storage/block/open-block.ts'
 import { openBlockState } from '@leastwise/storage/state/block-state.ts'
-import type { BlockState } from '@leastwise/storage/state/state-types.ts'
+import type { BlockState } from '@leastwise/storage/state/commits/state-types.ts'
 import { decodeIdentity, encodeIdentity, type IdentityJson, toBase64 } from './identity-json.ts'
 import type { IdentityFile, IdentityRecord } from './identity-record.ts'
 

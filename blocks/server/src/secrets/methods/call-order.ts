@@ -8,7 +8,7 @@ import { createSerialQueue } from '@leastwise/base'
 import { withCallerStack } from '@leastwise/base/node/caller-stack.ts'
 import { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { Block } from '@leastwise/storage/block/open-block.ts'
-import type { BlockState } from '@leastwise/storage/state/state-types.ts'
+import type { BlockState } from '@leastwise/storage/state/commits/state-types.ts'
 import type { SecretsState, StoredEvent } from '../state/secrets-state.ts'
 
 type StoredSecrets = BlockState<SecretsState, StoredEvent>

@@ -2,7 +2,7 @@
 // node.
 
 import type { Emit, EventFacts } from '@leastwise/storage/block/block-events.ts'
-import type { BlockState } from '@leastwise/storage/state/state-types.ts'
+import type { BlockState } from '@leastwise/storage/state/commits/state-types.ts'
 import { decideSecrets, type SecretsState, type StoredEvent } from './secrets-state.ts'
 
 export type TaskEnd = Extract<EventFacts, { event: 'task-ended' }>

@@ -4,7 +4,7 @@
 import { asError } from '@leastwise/base'
 import { waitAtMost } from '@leastwise/base/node/clock.ts'
 import { emitWarning } from '@leastwise/base/node/warning.ts'
-import type { BlockState } from '@leastwise/storage/state/state-types.ts'
+import type { BlockState } from '@leastwise/storage/state/commits/state-types.ts'
 import type { SecretsState, StoredEvent } from './secrets-state.ts'
 
 /** Erasing writes the whole state. So it waits for further changes, and `put` does not pay for it. */

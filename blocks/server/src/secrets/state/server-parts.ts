@@ -1,6 +1,6 @@
 import type { Clock } from '@leastwise/base'
 import type { Emit } from '@leastwise/storage/block/block-events.ts'
-import type { BlockState } from '@leastwise/storage/state/state-types.ts'
+import type { BlockState } from '@leastwise/storage/state/commits/state-types.ts'
 import type { CaMemory } from './ca-memory.ts'
 import type { SecretsState, StoredEvent } from './secrets-state.ts'
 import type { SecretsCa } from './secrets-types.ts'

@@ -1,7 +1,7 @@
 import { createBackoff } from '@leastwise/base'
 import { EtcdLogError } from '@leastwise/external/etcd/errors.ts'
 import type { Compare, Operation, TxnRequest } from '@leastwise/external/etcd/etcd.ts'
-import { isRefusedWrite } from '@leastwise/storage/stores/failure-reason.ts'
+import { isRefusedWrite } from '@leastwise/storage/failures/failure-reason.ts'
 import type { Roster } from '../keys/roster.ts'
 import { isRefusal, storeNameOf } from '../log-refusals.ts'
 import type { KnownHead, LogView } from '../log-view.ts'

@@ -1,6 +1,6 @@
 import { checkArgument, refuseUndefinedOptions, validateOptions } from '@leastwise/contract'
 import type { RollbackAnchor } from '@leastwise/raftlog/contract/rollback-anchor.ts'
-import { isOneConnection } from '@leastwise/storage/stores/database-handles.ts'
+import { isOneConnection } from '@leastwise/storage/stores/databases/database-handles.ts'
 import type { ReplicaLog } from '../../settings/replica-log.ts'
 import type { PostgresPool } from './sql/pools.ts'
 import { createPostgresClient } from './sql/postgres-client.ts'
