@@ -4,7 +4,7 @@ import { systemDigest } from 'leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
 import { notaryDialect } from '../../../blocks/trust/src/dialect/notary.ts'
 import { tufDialect } from '../../../blocks/trust/src/dialect/tuf.ts'
-import { systemKeys } from '../../../blocks/trust/src/node/system-keys.ts'
+import { systemKeys } from '../../../blocks/trust/src/node/checking/system-keys.ts'
 import { createKey, type DialectName } from './forge.ts'
 
 const KEYS = { tuf: createKey('tuf'), notary: createKey('notary') }

@@ -9,7 +9,7 @@ import {
   type TrustParts,
 } from '../../../blocks/trust/src/index.ts'
 
-import { systemKeys } from '../../../blocks/trust/src/node/system-keys.ts'
+import { systemKeys } from '../../../blocks/trust/src/node/checking/system-keys.ts'
 
 export const NOW: number = Date.UTC(2026, 0, 1)
 export const DAY: number = 24 * 3_600_000

@@ -1,7 +1,7 @@
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { createTrust } from '../../../blocks/trust/src/index.ts'
-import { systemKeys } from '../../../blocks/trust/src/node/system-keys.ts'
+import { systemKeys } from '../../../blocks/trust/src/node/checking/system-keys.ts'
 import { forge, keyOf, type TestKey } from './forge.ts'
 
 const DATA = Buffer.from('what was signed')

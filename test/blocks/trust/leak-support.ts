@@ -6,7 +6,7 @@ import { admit, createTrust } from 'leastwise/trust'
 import { createPublisher, openPublisher, systemTrust } from 'leastwise/trust/node'
 import { canonicalJson } from '../../../blocks/trust/src/json/canonical-json.ts'
 import { jsonOf } from '../../../blocks/trust/src/json/json-of.ts'
-import { signingKeys } from '../../../blocks/trust/src/node/signing-keys.ts'
+import { signingKeys } from '../../../blocks/trust/src/node/publications/signing-keys.ts'
 import { copyData } from '../../support/copy-data.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 

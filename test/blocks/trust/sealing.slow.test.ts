@@ -5,7 +5,7 @@ import { passphraseWrapper } from 'leastwise/raftlog/node'
 import { admit, createTrust, type Repository } from 'leastwise/trust'
 import { directorySource, openPublisher, openReaderKey, systemTrust } from 'leastwise/trust/node'
 import { describe, expect, it, vi } from 'vitest'
-import { openPublisher as openFromSources } from '../../../blocks/trust/src/node/open-publisher.ts'
+import { openPublisher as openFromSources } from '../../../blocks/trust/src/node/publisher/open-publisher.ts'
 import { createAgeKey, decrypt, decryptIdentity } from '../../../blocks/trust/src/node/sealed/age.ts'
 import { MAX_SECRET_BYTES } from '../../../packages/secrets/src/limits.ts'
 import { copyData } from '../../support/copy-data.ts'
@@ -14,7 +14,7 @@ import { createSealingZone, writeFiles } from './sealing-support.ts'
 
 /** After this many further writes, each write of a publisher fails, as if its process had been killed. */
 const writes = vi.hoisted(() => ({ left: Infinity }))
-vi.mock(import('../../../blocks/trust/src/node/publisher-files.ts'), async (original) => {
+vi.mock(import('../../../blocks/trust/src/node/publications/publisher-files.ts'), async (original) => {
   const { replaceFile, ...others } = await original()
   return {
     ...others,

@@ -13,7 +13,7 @@ import { mintJoinToken, parseJoinToken, redeemJoinToken, tokenRegistry, verifyTr
 import { openJoinTokens } from 'leastwise/tokens/node'
 import { readIntermediates } from '../../../blocks/server/src/ca/roots/prepare-root.ts'
 import { openImageKey } from '../../../blocks/trust/src/node/images/image-key.ts'
-import { readPublicKey } from '../../../blocks/trust/src/node/signing-keys.ts'
+import { readPublicKey } from '../../../blocks/trust/src/node/publications/signing-keys.ts'
 import {
   authority,
   csr,

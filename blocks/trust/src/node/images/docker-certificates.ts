@@ -6,7 +6,7 @@ import { createSecureContext } from 'node:tls'
 import { sendHttpRequest } from '@leastwise/mtls/http/send-request.ts'
 import { canonicalHost } from '../../admit/image-reference.ts'
 import { formatCause } from '../../failure-cause.ts'
-import type { Send } from '../follow-redirects.ts'
+import type { Send } from '../sources/follow-redirects.ts'
 
 /** The TLS files that Docker has for one server, in PEM. */
 interface DockerCertificates {

@@ -14,7 +14,7 @@ import type { MetadataSource } from '../../ports.ts'
 import { findTarget, rolesBelow, type SignedTarget } from '../../verify/repository.ts'
 import { verifyFiles } from '../../verify/verify-files.ts'
 import { readPinnedRoot } from '../../verify/walk-roots.ts'
-import { systemKeys } from '../system-keys.ts'
+import { systemKeys } from '../checking/system-keys.ts'
 import type { ImageKey } from './image-key.ts'
 
 /** The tag and digest of an image in a Notary collection, and the keys of the policy that have signed them. */

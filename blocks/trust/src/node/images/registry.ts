@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto'
 import { HUB, isLoopback } from '../../admit/image-reference.ts'
 import { TrustError } from '../../errors.ts'
-import { type Credentials, fetchAs, statusError } from '../fetch-as.ts'
-import { type Answer, isSuccess } from '../follow-redirects.ts'
+import { type Credentials, fetchAs, statusError } from '../sources/fetch-as.ts'
+import { type Answer, isSuccess } from '../sources/follow-redirects.ts'
 import { isCertificateError, sendWithDockerCertificates } from './docker-certificates.ts'
 
 /** The fields of a manifest or a descriptor. They are not validated: a registry can put any value into each. */

@@ -17,8 +17,8 @@ import {
   secretTargetName,
   zoneTargetName,
 } from '../../sealed/sealed-targets.ts'
-import type { Publication } from '../publication.ts'
-import { factsOf } from '../work-to-sign.ts'
+import type { Publication } from '../publications/publication.ts'
+import { factsOf } from '../publisher/work-to-sign.ts'
 import type { ZoneFiles } from './zone-files.ts'
 
 /** The new content of a zone's target, or of a sealed value's target. */

@@ -12,8 +12,8 @@ import type { KeyWrapper } from '@leastwise/identity/ports.ts'
 import { systemFiles } from '@leastwise/mtls/key-file/files.ts'
 import { TrustError } from '../../errors.ts'
 import type { SealedFile, SignedSecret, SignedZone } from '../../sealed/sealed-targets.ts'
-import { readBounded } from '../bounded-read.ts'
-import { createFolder, removePath, replaceFile, throwWriteFailure } from '../publisher-files.ts'
+import { createFolder, removePath, replaceFile, throwWriteFailure } from '../publications/publisher-files.ts'
+import { readBounded } from '../sources/bounded-read.ts'
 import { type AgeKey, parseIdentity } from './age.ts'
 
 /**

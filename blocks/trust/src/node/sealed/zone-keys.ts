@@ -20,7 +20,7 @@ import {
   secretsOfZone,
   type ZoneKeyCopy,
 } from '../../sealed/sealed-targets.ts'
-import type { Publication } from '../publication.ts'
+import type { Publication } from '../publications/publication.ts'
 import { type AgeKey, createAgeKey, decrypt, encrypt, encryptIdentity, isRecipient } from './age.ts'
 import { formatReaderKey } from './reader-key.ts'
 import type { Sealer } from './sealer-types.ts'
