@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { closeSync, fdatasyncSync, ftruncateSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import { dataKeyCache } from '@leastwise/log/keys/data-key-cache.ts'
+import { dataKeyCache } from '@leastwise/log/keys/node/data-key-cache.ts'
 import { createSealedLog } from '@leastwise/log/log/file-log.ts'
 import {
   createLog,

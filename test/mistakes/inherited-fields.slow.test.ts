@@ -14,7 +14,7 @@ import { assignmentsOf, type SecretCatalogueCommand, secretCatalogue } from 'lea
 import { mintJoinToken, redeemJoinToken, tokenRegistry } from 'leastwise/tokens/parts'
 import { expect, it } from 'vitest'
 import { encodeCfsslRequest } from '../../blocks/external/src/ca/cfssl-request.ts'
-import { connectExternalCa } from '../../blocks/external/src/ca/connect-external-ca.ts'
+import { connectExternalCa } from '../../blocks/external/src/ca/node/connect-external-ca.ts'
 import { DEFAULT_INTERMEDIATE_LIFETIME_MS } from '../../blocks/membership/src/intermediate/intermediate-grant.ts'
 import { acceptedCertificate, isSameCertificate } from '../../blocks/membership/src/membership/accepted-certificates.ts'
 import { operatorValidity } from '../../blocks/membership/src/operator/issue-operator.ts'

@@ -22,7 +22,6 @@ export { type HeadStore, type HeadStoreParts, headStore } from '@leastwise/log/a
 export { memoryAnchor } from '@leastwise/log/anchor/memory-anchor.ts'
 export { type QuorumAnchorOptions, quorumAnchor } from '@leastwise/log/anchor/quorum-anchor.ts'
 export { type RemoteAnchorParts, remoteAnchor } from '@leastwise/log/anchor/remote-anchor.ts'
-export type { RestoredBackup } from '@leastwise/log/backup/restore-backup.ts'
 export {
   type FrameContext,
   type FrameHead,
@@ -32,6 +31,7 @@ export {
 } from '@leastwise/log/files/frame.ts'
 export { type DerivedKeyWrapper, derivedKeyWrapper } from '@leastwise/log/keys/derived-wrapper.ts'
 export type { SealedLogParts } from '@leastwise/log/log/file-log.ts'
+export type { RestoredBackup } from '@leastwise/log/log/restore-backup.ts'
 export { createRaftStorage } from '@leastwise/log/raft/raft-storage.ts'
 export * from '@leastwise/raftlog'
 export type { BackupHeader } from '@leastwise/raftlog/backup/backup-header.ts'

@@ -1,6 +1,6 @@
 // The records and the stored keys of an envelope.
 import { ok } from 'node:assert'
-import { nodeCipherSuite, systemRandom } from '../../../blocks/entries/src/raftlog-node.ts'
+import { nodeCipherSuite, systemRandom } from '../../../blocks/entries/src/node/raftlog-node.ts'
 import { openEnvelope } from '../../../packages/raftlog/src/index.ts'
 import { anyFormat, type Format, isSame, readVector, type Targets } from '../target.ts'
 

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { fileKeyStore, nodeCipherSuite, systemClock, systemRandom } from 'leastwise/raftlog/node/parts'
 import { unlockKeyWrapper } from 'leastwise/raftlog/parts'
-import { dataKeyCache } from '../../../blocks/log/src/keys/data-key-cache.ts'
+import { dataKeyCache } from '../../../blocks/log/src/keys/node/data-key-cache.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { SECRET } from './entry.ts'
 import { port } from './values.ts'

@@ -1,8 +1,8 @@
 import { BYTES, limit, type Rules, readOptions } from '@leastwise/base'
 import { SIGNAL, WRAPPER } from '@leastwise/raftlog/port-rules.ts'
 import type { KeyWrapper } from '@leastwise/raftlog/ports.ts'
+import { type RestoredBackup, restoreBackup } from '../log/restore-backup.ts'
 import { LOG_OPTIONS, type LogOptions, logParts, refuseUnfitPlace } from '../open/open-log.ts'
-import { type RestoredBackup, restoreBackup } from './restore-backup.ts'
 
 /** Options of {@link restoreLog}: those of the log to create, and those that open the backup. */
 export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {

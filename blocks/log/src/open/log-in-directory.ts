@@ -21,7 +21,7 @@ import { prepareDataDirectory } from '@leastwise/storage/directory/data-director
 import { openDirectories } from '@leastwise/storage/directory/open-directories.ts'
 import { retryUntilDirectoryFree } from '@leastwise/storage/directory/wait-for-directory.ts'
 import { isListening, listenIn } from '../disk/holder-socket.ts'
-import { createUnlockKeys, type UnlockKeys } from '../keys/unlock-keys.ts'
+import { createUnlockKeys, type UnlockKeys } from '../keys/node/unlock-keys.ts'
 import { directoryKeys } from './directory-keys.ts'
 import { createLog, type LogOptions, openLog } from './open-log.ts'
 import { openReopenableLog, type ReopenableLog } from './reopenable-log.ts'

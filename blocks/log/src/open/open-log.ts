@@ -11,8 +11,8 @@ import { ANY_NUMBER, CLOCK, FILES, KEYS, RANDOM, WRAPPER } from '@leastwise/raft
 import type { Clock, LogFiles, RandomSource } from '@leastwise/raftlog/ports.ts'
 import { describeUnfitPlace } from '@leastwise/storage/directory/replaced-places.ts'
 import { nodeFiles } from '../disk/node-files.ts'
-import { dataKeyCache } from '../keys/data-key-cache.ts'
-import { patientKeyStore } from '../keys/patient-key-store.ts'
+import { dataKeyCache } from '../keys/node/data-key-cache.ts'
+import { patientKeyStore } from '../keys/node/patient-key-store.ts'
 import { createSealedLog, openSealedLog, type SealedLogParts } from '../log/file-log.ts'
 
 /** Options of {@link createLog} and {@link openLog}: the log's directory, ids and keys. */

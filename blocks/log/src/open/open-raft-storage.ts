@@ -17,7 +17,7 @@ import { withCallerStack } from '@leastwise/base/node/caller-stack.ts'
 import { emitWarning } from '@leastwise/base/node/warning.ts'
 import type { OpenRaftStorage } from '@leastwise/raftlog/contract/raft-storage-types.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
-import { createUnlockKeyWrapper, lockWhole } from '../keys/unlock-keys.ts'
+import { createUnlockKeyWrapper, lockWhole } from '../keys/node/unlock-keys.ts'
 import { createWatchedRaftStorage } from '../raft/raft-storage.ts'
 import { openLogInDirectory } from './log-in-directory.ts'
 

@@ -5,7 +5,7 @@ import { anyOf, clearWrapper, type KeyWrapper, RaftLogError, splitUnlockKey, unl
 import { createLog, fileKeyStore, openLog, passphraseWrapper, systemRandom } from 'leastwise/raftlog/node'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { inspectLog } from '../../../../blocks/commands/src/log/inspect-log.ts'
-import { type LogExitCode, runLogCommand } from '../../../../blocks/commands/src/log/log-command.ts'
+import { type LogExitCode, runLogCommand } from '../../../../blocks/commands/src/log/node/log-command.ts'
 import { lockForReading } from '../../../../blocks/commands/src/log/tool-parts.ts'
 import { nodeFiles } from '../../../../blocks/log/src/disk/node-files.ts'
 import { nodeCipherSuite } from '../../../../packages/raftlog/src/node/cipher-suite.ts'

@@ -22,7 +22,7 @@ import {
 } from 'leastwise/raftlog/parts'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { MAX_BODY_BYTES, MAX_FRAME_BYTES } from '../../../../blocks/log/src/files/frame.ts'
-import { dataKeyCache } from '../../../../blocks/log/src/keys/data-key-cache.ts'
+import { dataKeyCache } from '../../../../blocks/log/src/keys/node/data-key-cache.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { utf8 } from '../../log/support/log-support.ts'

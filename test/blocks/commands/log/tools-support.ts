@@ -10,7 +10,7 @@ import {
   type Verification,
   verifyLog,
 } from 'leastwise/raftlog/parts'
-import { dataKeyCache } from '../../../../blocks/log/src/keys/data-key-cache.ts'
+import { dataKeyCache } from '../../../../blocks/log/src/keys/node/data-key-cache.ts'
 import { rememberingSuite } from '../../../packages/raftlog/support/remembering-suite.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'

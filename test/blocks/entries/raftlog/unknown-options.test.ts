@@ -4,9 +4,9 @@ import { Readable } from 'node:stream'
 import * as node from 'leastwise/raftlog/node/parts'
 import * as pure from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { restoreBackup } from '../../../../blocks/log/src/backup/restore-backup.ts'
-import { dataKeyCache } from '../../../../blocks/log/src/keys/data-key-cache.ts'
+import { dataKeyCache } from '../../../../blocks/log/src/keys/node/data-key-cache.ts'
 import { createSealedLog, openSealedLog } from '../../../../blocks/log/src/log/file-log.ts'
+import { restoreBackup } from '../../../../blocks/log/src/log/restore-backup.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
 const MISSPELT = { sigal: 1 } as never

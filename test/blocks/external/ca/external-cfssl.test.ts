@@ -12,7 +12,7 @@ import {
 } from '../../../../blocks/external/src/ca/cfssl-request.ts'
 import { MAX_URL_LENGTH } from '../../../../blocks/external/src/ca/cfssl-url.ts'
 import { createCrossSignCsr } from '../../../../blocks/external/src/ca/external-authority.ts'
-import { MIN_HMAC_KEY_BYTES } from '../../../../blocks/external/src/ca/hmac-authenticator.ts'
+import { MIN_HMAC_KEY_BYTES } from '../../../../blocks/external/src/ca/node/hmac-authenticator.ts'
 import { MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
 import {
   basicConstraints,

@@ -3,7 +3,7 @@ import { Decrypter, Encrypter, generateHybridIdentity, identityToRecipient } fro
 import { ageWrapper, systemRandom } from 'leastwise/raftlog/node/parts'
 import { anyOf, type KeyWrapper, memoryLog, unlockKeyWrapper, verifyBackup } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { restoreBackup } from '../../../../blocks/log/src/backup/restore-backup.ts'
+import { restoreBackup } from '../../../../blocks/log/src/log/restore-backup.ts'
 import { createAgeKey } from '../../../../blocks/trust/src/node/sealed/age.ts'
 import { backupOf, inPieces, restoreOn, suite } from '../support/backup-support.ts'
 import { crashDisk } from '../support/crash-disk.ts'

@@ -1,7 +1,7 @@
 import { clearWrapper, type DataKeyCache, type KeyWrapper } from 'leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { commitLoop } from '../../../../blocks/log/src/files/commit-loop.ts'
-import { dataKeyCache } from '../../../../blocks/log/src/keys/data-key-cache.ts'
+import { dataKeyCache } from '../../../../blocks/log/src/keys/node/data-key-cache.ts'
 import { ownWrapper } from '../../../../packages/base/src/copies/unwrapped-keys.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { crashDisk } from '../support/crash-disk.ts'

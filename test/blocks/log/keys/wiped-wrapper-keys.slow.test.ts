@@ -18,7 +18,7 @@ import {
   verifyBackup,
 } from 'leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createUnlockKeys } from '../../../../blocks/log/src/keys/unlock-keys.ts'
+import { createUnlockKeys } from '../../../../blocks/log/src/keys/node/unlock-keys.ts'
 import { ownWrapper } from '../../../../packages/base/src/copies/unwrapped-keys.ts'
 import { encodeUnlockKey } from '../../../../packages/base/src/text/unlock-key-text.ts'
 import { keyOfSalt, SALTED_MARK, WRAPPER_SALT_BYTES } from '../../../../packages/raftlog/src/keys/key-wrapper.ts'

@@ -8,7 +8,7 @@ import {
   type SealedLogParts,
   unlockKeyWrapper,
 } from 'leastwise/raftlog/parts'
-import { restoreBackup } from '../../../../blocks/log/src/backup/restore-backup.ts'
+import { restoreBackup } from '../../../../blocks/log/src/log/restore-backup.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import type { CrashDisk } from './crash-disk.ts'
 import { CLUSTER, LOG, partsOn } from './log-support.ts'

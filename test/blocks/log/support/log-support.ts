@@ -1,4 +1,4 @@
-import { dataKeyCache } from '@leastwise/log/keys/data-key-cache.ts'
+import { dataKeyCache } from '@leastwise/log/keys/node/data-key-cache.ts'
 import { createSealedLog } from '@leastwise/log/log/file-log.ts'
 import { clearWrapper, type SealedLog, type SealedLogParts } from 'leastwise/raftlog/parts'
 import { openSealedLog } from '../../../../blocks/log/src/log/file-log.ts'

@@ -19,7 +19,7 @@ export { parseVersionedDeciders, readDecidedEvents } from '../../../../blocks/lo
 export { copyOfState, hasEncoding, tryEncodeState } from '../../../../blocks/log/src/app-state/state-text.ts'
 export { stringifyTagged } from '../../../../blocks/log/src/app-state/tagged-json.ts'
 export { decodeFrameHead, FRAME_TYPE, openFrame } from '../../../../blocks/log/src/files/frame.ts'
-export { dataKeyCache } from '../../../../blocks/log/src/keys/data-key-cache.ts'
+export { dataKeyCache } from '../../../../blocks/log/src/keys/node/data-key-cache.ts'
 export { createSealedLog } from '../../../../blocks/log/src/log/file-log.ts'
 export { createLogRecovery } from '../../../../blocks/log/src/open/log-recovery.ts'
 export { openReopenableLog } from '../../../../blocks/log/src/open/reopenable-log.ts'

@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
 import { type Anchoring, acceptRolledBackLog } from '@leastwise/log/anchor/anchoring.ts'
-import { fileAnchor } from '@leastwise/log/anchor/file-anchor.ts'
+import { fileAnchor } from '@leastwise/log/anchor/node/file-anchor.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import type { ClientIdentity } from '@leastwise/external/ca/https-post.ts'
+import type { ClientIdentity } from '@leastwise/external/ca/node/https-post.ts'
 import { parseCertificateChain } from '@leastwise/identity/certificate/chain.ts'
 import type { TlsIdentity } from '@leastwise/mtls/tls/options/tls-options.ts'
 import type { ManagerIdentity } from './manager-keys.ts'

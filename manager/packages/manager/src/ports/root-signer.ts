@@ -1,6 +1,6 @@
 import type { CfsslUrl } from '@leastwise/external/ca/cfssl-url.ts'
-import type { ExternalCaOptions } from '@leastwise/external/ca/connect-external-ca.ts'
 import type { ExternalAuthority } from '@leastwise/external/ca/external-authority.ts'
+import type { ExternalCaOptions } from '@leastwise/external/ca/node/connect-external-ca.ts'
 import type { SigningAuthority } from '@leastwise/external/ca/signing-authority.ts'
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
 import type { Signer } from '@leastwise/identity/ports.ts'

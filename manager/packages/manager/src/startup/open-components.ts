@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
 import type { Clock } from '@leastwise/base'
 import { type AnnounceManagerEvent, errorCodeOf, updateSettings } from '@leastwise/contract'
-import { connectExternalCa } from '@leastwise/external/ca/connect-external-ca.ts'
+import { connectExternalCa } from '@leastwise/external/ca/node/connect-external-ca.ts'
 import { parseClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { createCertificateIssuing } from '../ca/issuing/issuing.ts'

@@ -12,7 +12,7 @@ import {
   serverContextOptions,
 } from 'leastwise/identity/node/parts'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { httpsPost } from '../../../../../blocks/external/src/ca/https-post.ts'
+import { httpsPost } from '../../../../../blocks/external/src/ca/node/https-post.ts'
 import { createAnonymousDialer } from '../../../../../blocks/mtls/src/tls/clients/anonymous-dialer.ts'
 import { secureContextOptions } from '../../../../../blocks/mtls/src/tls/options/tls-options.ts'
 import type { ManagerTrust } from '../../../../../blocks/mtls/src/tls/peers/manager-check.ts'

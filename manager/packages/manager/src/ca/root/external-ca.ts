@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { connectExternalCa, type ExternalCaOptions } from '@leastwise/external/ca/connect-external-ca.ts'
 import type { ExternalAuthority } from '@leastwise/external/ca/external-authority.ts'
+import { connectExternalCa, type ExternalCaOptions } from '@leastwise/external/ca/node/connect-external-ca.ts'
 import { parseClusterId, parseNodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { DEFAULT_LIFETIME_MS } from '@leastwise/identity/issuing/lifetime.ts'
 import { createNodeKey } from '@leastwise/identity/node/signer.ts'

@@ -14,10 +14,10 @@ import { type Certificate, withFields } from '@leastwise/identity/certificate/ce
 import { CERTIFICATES } from '@leastwise/identity/certificate/option-rules.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import { followRenewals } from '@leastwise/mtls/follow-renewals.ts'
-import { parseCfsslUrl } from './cfssl-url.ts'
-import { type ExternalAuthority, openExternalAuthority } from './external-authority.ts'
+import { parseCfsslUrl } from '../cfssl-url.ts'
+import { type ExternalAuthority, openExternalAuthority } from '../external-authority.ts'
+import type { RequestAuthenticator } from '../ports.ts'
 import { type ClientIdentity, httpsPost } from './https-post.ts'
-import type { RequestAuthenticator } from './ports.ts'
 
 /** The addresses and credentials of an external CA that speaks the protocol of cfssl. */
 export interface ExternalCaOptions {

@@ -1,8 +1,8 @@
 // Formats the output of the command `leastwise-log`. A damaged log may hold any bytes, so its texts are escaped.
 
-import type { Inspected } from './inspect-log.ts'
-import type { RepairReport } from './repair-log.ts'
-import type { Finding, Verification } from './verify-log.ts'
+import type { Inspected } from '../inspect-log.ts'
+import type { RepairReport } from '../repair-log.ts'
+import type { Finding, Verification } from '../verify-log.ts'
 
 /** Formats a value as one line of JSON. Bigints become decimal strings, and bytes become base64. */
 export const formatJson = (value: unknown): string =>

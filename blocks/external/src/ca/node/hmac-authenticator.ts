@@ -1,7 +1,7 @@
 // Authenticates the requests to an external CA of cfssl with a shared key.
 
 import { createHmac, createSecretKey } from 'node:crypto'
-import type { RequestAuthenticator } from './ports.ts'
+import type { RequestAuthenticator } from '../ports.ts'
 
 /**
  * The minimum length of the key for {@link hmacAuthenticator}: 128 bits. A shorter key could be found by brute force.

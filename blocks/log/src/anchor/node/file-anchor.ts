@@ -11,7 +11,7 @@ import {
   MAX_HEAD_BYTES,
 } from '@leastwise/raftlog/contract/anchor-head.ts'
 import type { RollbackAnchor } from '@leastwise/raftlog/contract/rollback-anchor.ts'
-import { planAdvance } from './advance-rule.ts'
+import { planAdvance } from '../advance-rule.ts'
 import { contentIdOf, headWriter, readHead } from './head-file.ts'
 
 const decodeIfThere = (bytes: Uint8Array | null): AnchorHead | null => (bytes === null ? null : decodeAnchorHead(bytes))

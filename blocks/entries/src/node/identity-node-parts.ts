@@ -1,8 +1,8 @@
 // The names of `index.ts`, and the lower parts for applications that keep their own state.
 
-export type { ExternalCaOptions } from '@leastwise/external/ca/connect-external-ca.ts'
-export { hmacAuthenticator } from '@leastwise/external/ca/hmac-authenticator.ts'
-export { type ClientIdentity, type HttpsPostOptions, httpsPost } from '@leastwise/external/ca/https-post.ts'
+export type { ExternalCaOptions } from '@leastwise/external/ca/node/connect-external-ca.ts'
+export { hmacAuthenticator } from '@leastwise/external/ca/node/hmac-authenticator.ts'
+export { type ClientIdentity, type HttpsPostOptions, httpsPost } from '@leastwise/external/ca/node/https-post.ts'
 export {
   openPkcs11,
   type Pkcs11Options,

@@ -10,8 +10,8 @@ import { createNodeHttpClient } from '@connectrpc/connect-node'
 import { joinSignals } from '@leastwise/base'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { Clock } from '@leastwise/raftlog/ports.ts'
-import { ClientSession } from '../connect/client-session.ts'
-import { KeyManagementService } from './gen/v2/kms_pb.ts'
+import { ClientSession } from '../../connect/client-session.ts'
+import { KeyManagementService } from '../gen/v2/kms_pb.ts'
 
 /** The answer of a KMS plug-in: the response message, or the gRPC status code if the plug-in refused the call. */
 export type KmsAnswer<Message> = Message | number

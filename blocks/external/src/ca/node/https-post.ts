@@ -12,7 +12,7 @@ import {
   patientConnect,
   secureContextOptions,
 } from '@leastwise/mtls/tls/options/tls-options.ts'
-import type { HttpAnswer, HttpPost, HttpRequest } from './ports.ts'
+import type { HttpAnswer, HttpPost, HttpRequest } from '../ports.ts'
 
 /** The private key and the certificate chain that a TLS client presents. */
 export interface ClientIdentity {

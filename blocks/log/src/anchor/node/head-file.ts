@@ -9,7 +9,7 @@ import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { readSmallFile } from '@leastwise/raftlog/node/small-file.ts'
 import { guarded } from '@leastwise/raftlog/node/system-error.ts'
 import { busyFileWriter } from '@leastwise/storage/directory/replace-busy-file.ts'
-import type { HeadFile } from './counter-anchor.ts'
+import type { HeadFile } from '../counter-anchor.ts'
 
 const OTHERS_WRITE = 0o022
 // Large enough for the file of `counterAnchor`: the counter value, the head and the MAC.

@@ -7,7 +7,7 @@ import { withSafeKill } from '@leastwise/base/node/safe-kill.ts'
 import type { AnchorOptions } from '@leastwise/raftlog/contract/rollback-anchor.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { ANY_NUMBER } from '@leastwise/raftlog/port-rules.ts'
-import type { MonotonicCounter } from './counter-anchor.ts'
+import type { MonotonicCounter } from '../counter-anchor.ts'
 
 /** Options of {@link tpmCounter}. */
 export interface TpmCounterOptions {

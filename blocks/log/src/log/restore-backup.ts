@@ -22,7 +22,7 @@ import { SIGNAL, WRAPPER } from '@leastwise/raftlog/port-rules.ts'
 import type { KeyWrapper, LogFiles } from '@leastwise/raftlog/ports.ts'
 import { LOST_AND_FOUND, parseFileName } from '../files/file-names.ts'
 import { putMark, RESTORE_MARK_NAME, takeMark } from '../files/restore-mark.ts'
-import { createSealedLog, SEALED_LOG_PARTS, type SealedLogParts } from '../log/file-log.ts'
+import { createSealedLog, SEALED_LOG_PARTS, type SealedLogParts } from './file-log.ts'
 
 /** Options of {@link restoreBackup}. */
 export interface RestoreOptions {

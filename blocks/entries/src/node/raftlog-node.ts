@@ -24,7 +24,7 @@ export { type RestoreLogOptions, restoreLog } from '@leastwise/log/backup/restor
 export { type AgeWrapperOptions, ageWrapper } from '@leastwise/log/backup/age.ts'
 
 // Notice a rollback
-export { fileAnchor } from '@leastwise/log/anchor/file-anchor.ts'
+export { fileAnchor } from '@leastwise/log/anchor/node/file-anchor.ts'
 
 // Unlock keys and ports
 export { generateUnlockKey } from '@leastwise/base/node/unlock-key.ts'

@@ -11,8 +11,8 @@ import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
 import { guarded } from '@leastwise/raftlog/node/system-error.ts'
 import { SIGNAL } from '@leastwise/raftlog/port-rules.ts'
 import type { LogFiles } from '@leastwise/raftlog/ports.ts'
-import { type RepairParts, type RepairReport, repairLog } from './repair-log.ts'
-import { VERIFY_PARTS } from './verify-log.ts'
+import { type RepairParts, type RepairReport, repairLog } from '../repair-log.ts'
+import { VERIFY_PARTS } from '../verify-log.ts'
 
 /** Options of {@link repairDirectory}. */
 export interface RepairDirectoryOptions extends Omit<RepairParts, 'files' | 'target' | 'salvage' | 'suite'> {

@@ -9,9 +9,9 @@ import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import { BOX_NONCE_BYTES } from '@leastwise/raftlog/keys/secretbox.ts'
 import { ANY_NUMBER, CLOCK, RANDOM, SIGNAL } from '@leastwise/raftlog/port-rules.ts'
 import type { Clock, KeyWrapper, RandomSource } from '@leastwise/raftlog/ports.ts'
-import { isKmsCiphertext, type KmsCiphertext } from './kms-ciphertext.ts'
+import { isKmsCiphertext, type KmsCiphertext } from '../kms-ciphertext.ts'
+import { decodeKmsWrapping, fitsWrapping, KMS_SEED_BYTES, openWithSeed, sealWithSeed } from '../kms-form.ts'
 import type { KmsAnswer, KmsCall } from './kms-client.ts'
-import { decodeKmsWrapping, fitsWrapping, KMS_SEED_BYTES, openWithSeed, sealWithSeed } from './kms-form.ts'
 
 /** Options of {@link kmsWrapper}. */
 export interface KmsWrapperOptions {

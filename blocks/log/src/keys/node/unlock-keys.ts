@@ -7,7 +7,7 @@ import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
 import { RaftLogError } from '@leastwise/raftlog/errors.ts'
 import type { KeyWrapper } from '@leastwise/raftlog/ports.ts'
-import { type DerivedKeyWrapper, derivedKeyWrapper } from './derived-wrapper.ts'
+import { type DerivedKeyWrapper, derivedKeyWrapper } from '../derived-wrapper.ts'
 
 /** Returns the key wrapper (which encrypts other keys) for an unlock key, and wipes the parsed unlock key. */
 export function createUnlockKeyWrapper(unlockKey: string | Uint8Array): DerivedKeyWrapper {
