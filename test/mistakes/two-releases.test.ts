@@ -1,7 +1,7 @@
 // The single packages can be installed in different versions.
 
-import { IDENTITY_LINK, SECRETS_LINK, TOKENS_LINK } from '@leastwise/storage/block/block-links.ts'
-import { LIST_WATCH } from '@leastwise/storage/block/list-watch.ts'
+import { IDENTITY_LINK, SECRETS_LINK, TOKENS_LINK } from '@leastwise/protocol/links/block-links.ts'
+import { LIST_WATCH } from '@leastwise/protocol/links/list-watch.ts'
 import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
 import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
 import { generateUnlockKey } from 'leastwise/tokens/node'

@@ -15,9 +15,9 @@ import {
   UNLOCK_KEYS,
 } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node/warning.ts'
+import { SECRETS_LINK } from '@leastwise/protocol/links/block-links.ts'
 import { partsOf } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import { SecretsError } from '@leastwise/secrets/errors.ts'
-import { SECRETS_LINK } from '@leastwise/storage/block/block-links.ts'
 import { BLOCK_OPTIONS, openBlock } from '@leastwise/storage/block/open-block.ts'
 import { openBlockState } from '@leastwise/storage/state/block-state.ts'
 import { orderCalls } from './secrets/methods/call-order.ts'

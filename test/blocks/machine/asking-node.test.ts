@@ -1,4 +1,4 @@
-import { LIST_WATCH, type ListWatch } from '@leastwise/storage/block/list-watch.ts'
+import { LIST_WATCH, type ListWatch } from '@leastwise/protocol/links/list-watch.ts'
 import { selfSignedRoot } from 'leastwise/identity'
 import { createManualClock, createNodeKey, systemPorts } from 'leastwise/identity/node'
 import { expect, it, vi } from 'vitest'

@@ -1,5 +1,5 @@
-import { SECRETS_LINK, type SecretsLink } from '@leastwise/storage/block/block-links.ts'
-import { LIST_WATCH, type ListWatch } from '@leastwise/storage/block/list-watch.ts'
+import { SECRETS_LINK, type SecretsLink } from '@leastwise/protocol/links/block-links.ts'
+import { LIST_WATCH, type ListWatch } from '@leastwise/protocol/links/list-watch.ts'
 import { type BlockEvent, memoryStore } from 'leastwise/identity/node'
 import { createManualClock } from 'leastwise/secrets/node'
 import { onTestFinished, vi } from 'vitest'

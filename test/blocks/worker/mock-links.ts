@@ -1,5 +1,5 @@
-import { type IdentityLink, LINK_VERSION } from '@leastwise/storage/block/block-links.ts'
-import type { ListWatch } from '@leastwise/storage/block/list-watch.ts'
+import { type IdentityLink, LINK_VERSION } from '@leastwise/protocol/links/block-links.ts'
+import type { ListWatch } from '@leastwise/protocol/links/list-watch.ts'
 
 /** Returns the link of an identity whose other members do nothing. */
 export const mockIdentityLink = (members: Partial<IdentityLink>): IdentityLink =>

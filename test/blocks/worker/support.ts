@@ -6,7 +6,7 @@ import {
   type IdentityLink,
   SECRETS_LINK,
   type SecretsLink,
-} from '@leastwise/storage/block/block-links.ts'
+} from '@leastwise/protocol/links/block-links.ts'
 import { createCsr } from 'leastwise/identity'
 import { type Ca, createNodeKey, type Identity, memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
 import {

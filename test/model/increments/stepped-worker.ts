@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { globalAgent } from 'node:https'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Clock, errorCodeOf } from '@leastwise/base'
-import { IDENTITY_LINK } from '@leastwise/storage/block/block-links.ts'
+import { IDENTITY_LINK } from '@leastwise/protocol/links/block-links.ts'
 import type { ReceivedTask, receiveSecrets } from 'leastwise/secrets/node'
 import { mockIdentityLink } from '../../blocks/worker/mock-links.ts'
 

@@ -14,9 +14,9 @@ import { requestOnOwnRoute } from '@leastwise/mtls/http/replaced-agents.ts'
 import { unreachable } from '@leastwise/mtls/streams/stream-tunnel.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '@leastwise/mtls/tls/renewal/hot-tls.ts'
 import { askForHeartbeats } from '@leastwise/protocol/heartbeats.ts'
+import type { SendOptions } from '@leastwise/protocol/links/block-links.ts'
 import { isRefusalCode, type Message, parseMessage, ROUTES_PATH, type RouteName } from '@leastwise/protocol/messages.ts'
 import type { IdentityRequestOptions } from '@leastwise/protocol/request-types.ts'
-import type { SendOptions } from '@leastwise/storage/block/block-links.ts'
 
 /** JSON takes two bytes for a line end, so a text can double. A certificate chain is smaller than a trust bundle. */
 const MAX_PEM_RESPONSE_BYTES = 2 * MAX_TRUST_BUNDLE_BYTES

@@ -3,7 +3,7 @@
 
 import { asError, errorCodeOf } from '@leastwise/base'
 import { unreachable } from '@leastwise/mtls/streams/stream-tunnel.ts'
-import { OUTDATED } from '@leastwise/storage/block/block-links.ts'
+import { OUTDATED } from '@leastwise/protocol/links/block-links.ts'
 import { isFinalRefusal, isRefusal, type Server } from './send-message.ts'
 
 /** A server during one request. */

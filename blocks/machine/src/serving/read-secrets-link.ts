@@ -1,6 +1,6 @@
 // Reads the link of the secrets for `serveHttps`.
 
-import { checkLinkVersion, SECRETS_LINK, type SecretsLink } from '@leastwise/storage/block/block-links.ts'
+import { checkLinkVersion, SECRETS_LINK, type SecretsLink } from '@leastwise/protocol/links/block-links.ts'
 
 /** Returns undefined for an object without the link, such as a copy of a result of `openSecrets`. */
 export function readSecretsLink(secrets: object): SecretsLink | undefined {

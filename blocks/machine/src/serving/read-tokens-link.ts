@@ -1,7 +1,7 @@
 // Reads the link of the join tokens for `serveHttps`. An application's own object with `redeem` has no link.
 // The link serves only the health check and the comparison of roots. A token is redeemed without it.
 
-import { checkLinkVersion, TOKENS_LINK, type TokensLink } from '@leastwise/storage/block/block-links.ts'
+import { checkLinkVersion, TOKENS_LINK, type TokensLink } from '@leastwise/protocol/links/block-links.ts'
 
 export interface LinkedTokens {
   /** Reads the store of the tokens, if they have a link. */

@@ -13,8 +13,8 @@
 // A heartbeat tells the worker that nothing has changed, and keeps its request open. A worker also reports its ended
 // and blocked tasks here.
 
+import { LINK_VERSION, type SecretsLink } from '@leastwise/protocol/links/block-links.ts'
 import { encodeAnswer } from '@leastwise/secrets/wire/answer.ts'
-import { LINK_VERSION, type SecretsLink } from '@leastwise/storage/block/block-links.ts'
 import { hasTasks, touchedNodes } from '../state/secrets-state.ts'
 import type { Secrets } from '../state/secrets-types.ts'
 import type { ServerParts } from '../state/server-parts.ts'

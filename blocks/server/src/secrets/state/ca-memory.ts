@@ -1,8 +1,8 @@
 // Reads the link of a CA for `openSecrets`: what the CA has in memory, so that the secrets know it without waiting.
 // An application's own object in place of the CA has no link, and so no memory.
 
-import { checkLinkVersion } from '@leastwise/storage/block/block-links.ts'
-import { LIST_WATCH, type ListWatch } from '@leastwise/storage/block/list-watch.ts'
+import { checkLinkVersion } from '@leastwise/protocol/links/block-links.ts'
+import { LIST_WATCH, type ListWatch } from '@leastwise/protocol/links/list-watch.ts'
 import type { SecretsCa } from './secrets-types.ts'
 
 export interface CaMemory extends Pick<ListWatch, 'failures' | 'follow' | 'hadWorkers' | 'isExpired' | 'isFresh'> {

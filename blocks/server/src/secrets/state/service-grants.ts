@@ -4,11 +4,11 @@
 import { type Clock, limit, numberRule, type Rules, readField, readMonotonic, SERVICE_FILES } from '@leastwise/base'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { checkServiceName, SERVICE_NAME } from '@leastwise/identity/services/service-name.ts'
+import type { HeldService, SecretsLink } from '@leastwise/protocol/links/block-links.ts'
 import { partsOf } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import { SecretsError } from '@leastwise/secrets/errors.ts'
 import { MAX_REFERENCES } from '@leastwise/secrets/reference.ts'
 import { type ServiceTerms } from '@leastwise/secrets/wire/service-grant.ts'
-import type { HeldService, SecretsLink } from '@leastwise/storage/block/block-links.ts'
 import type { SecretsState } from './secrets-state.ts'
 import type { ServerParts } from './server-parts.ts'
 

@@ -1,9 +1,9 @@
 // Lets the identity keep a certificate for each assigned task with a service, and holds the latest files of each.
 
 import { waitAtMost } from '@leastwise/base/node/clock.ts'
+import type { IdentityLink, ServiceFiles } from '@leastwise/protocol/links/block-links.ts'
 import type { SentTask } from '@leastwise/secrets/wire/answer.ts'
 import { serviceTermsIn } from '@leastwise/secrets/wire/service-grant.ts'
-import type { IdentityLink, ServiceFiles } from '@leastwise/storage/block/block-links.ts'
 import type { Reporter } from '../reporter.ts'
 
 export interface TaskServices {

@@ -6,7 +6,7 @@
 // round. So the worker then does what it would do between two polls: it repairs the files of its tasks, and repeats its
 // reports. If its next poll would differ from the open one, it aborts the open one, and the loop polls again at once.
 
-import { OUTDATED } from '@leastwise/storage/block/block-links.ts'
+import { OUTDATED } from '@leastwise/protocol/links/block-links.ts'
 import type { LinkedIdentity } from '../read-identity-link.ts'
 import type { Reporter } from '../reporter.ts'
 import type { WorkerTasks } from '../runs/worker-tasks.ts'

@@ -4,9 +4,9 @@
 // A grant assigns a task to this node. A set is the server's list of the node's grants, or of their changes.
 
 import { type Clock, createDeadline } from '@leastwise/base'
+import type { IdentityLink } from '@leastwise/protocol/links/block-links.ts'
 import type { AssignmentSet } from '@leastwise/secrets/assignments/assignment-set.ts'
 import type { SentTask } from '@leastwise/secrets/wire/answer.ts'
-import type { IdentityLink } from '@leastwise/storage/block/block-links.ts'
 import type { Outcome } from '../task-outcome.ts'
 
 /** These ids and their exit codes need less than 16 KiB, the limit of a request. */

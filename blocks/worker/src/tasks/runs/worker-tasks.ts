@@ -5,9 +5,9 @@
 // keeps its grant, and the polls name it to the server.
 
 import type { Clock } from '@leastwise/base'
+import type { IdentityLink } from '@leastwise/protocol/links/block-links.ts'
 import { SecretsError } from '@leastwise/secrets/errors.ts'
 import { unavailable } from '@leastwise/secrets/node/system-error.ts'
-import type { IdentityLink } from '@leastwise/storage/block/block-links.ts'
 import { holdRootFor, type PlaceSecretsOptions, placeInRoot, usesDisk } from '../../placing/place-secrets.ts'
 import type { FileRoot } from '../../placing/process-root.ts'
 import { createWorkerIsolation, withoutIsolation } from '../programs/worker-isolation.ts'

@@ -1,4 +1,4 @@
-import { LIST_WATCH, type ListWatch } from '@leastwise/storage/block/list-watch.ts'
+import { LIST_WATCH, type ListWatch } from '@leastwise/protocol/links/list-watch.ts'
 import { type Ca, createManualClock, memoryStore, openIdentity } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { type EvictionBook, evictionBook } from '../../../../../blocks/membership/src/eviction/eviction-book.ts'

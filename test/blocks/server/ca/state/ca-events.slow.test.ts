@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { X509Certificate } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { LIST_WATCH, type ListWatch } from '@leastwise/storage/block/list-watch.ts'
+import { LIST_WATCH, type ListWatch } from '@leastwise/protocol/links/list-watch.ts'
 import { type BlockEvent, type Ca, createManualClock, generateUnlockKey, memoryStore } from 'leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../../../support/temp-dir.ts'

@@ -1,4 +1,4 @@
-import { LIST_WATCH, type ListWatch } from '@leastwise/storage/block/list-watch.ts'
+import { LIST_WATCH, type ListWatch } from '@leastwise/protocol/links/list-watch.ts'
 import { expect, it, vi } from 'vitest'
 import { openSecrets } from '../../../../../blocks/server/src/open-secrets.ts'
 import { testStore } from '../../../../support/test-store.ts'

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { IDENTITY_LINK, type SendOptions } from '@leastwise/storage/block/block-links.ts'
+import { IDENTITY_LINK, type SendOptions } from '@leastwise/protocol/links/block-links.ts'
 import { createManualClock } from 'leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
 import { createPollPosition } from '../../../../../blocks/worker/src/tasks/polling/poll-position.ts'

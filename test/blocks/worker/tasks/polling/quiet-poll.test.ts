@@ -1,4 +1,4 @@
-import { OUTDATED } from '@leastwise/storage/block/block-links.ts'
+import { OUTDATED } from '@leastwise/protocol/links/block-links.ts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createAnswerDeadline } from '../../../../../blocks/worker/src/tasks/polling/answer-deadline.ts'
 import { beginQuietPoll } from '../../../../../blocks/worker/src/tasks/polling/quiet-poll.ts'

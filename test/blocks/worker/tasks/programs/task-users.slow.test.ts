@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { LINK_VERSION } from '@leastwise/storage/block/block-links.ts'
+import { LINK_VERSION } from '@leastwise/protocol/links/block-links.ts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { freshRoot } from '../../../../packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../../support/probes.ts'
