@@ -7,8 +7,8 @@ import { manualClock } from '../../../test/support/manual-clock.ts'
 import { until } from '../../../test/support/until.ts'
 import { createIdentityFeed } from '../../packages/agent/src/identities/identity-feed.ts'
 import { createTestClock } from '../../packages/cluster/src/testing/test-clock.ts'
+import { decodeClusterSnapshot } from '../../packages/manager/src/state/events/validate-events.ts'
 import { listTaskKeySets } from '../../packages/manager/src/state/parts/identity/task-keys.ts'
-import { decodeClusterSnapshot } from '../../packages/manager/src/state/validate-events.ts'
 import stored from '../vectors/cluster/task-identities.json' with { type: 'json' }
 
 const { ring } = decodeClusterSnapshot(Buffer.from(stored.snapshot)).taskKeys

@@ -8,8 +8,8 @@ import { testCluster } from '../../../test/support/test-authority.ts'
 import { until } from '../../../test/support/until.ts'
 import type { NodePorts } from '../../packages/agent/src/api/open-with-dependencies.ts'
 import { openNodeDirectory } from '../../packages/agent/src/directory/node-directory.ts'
-import { readIdentityVerdict } from '../../packages/swarm/src/node/client/identity-loss.ts'
 import type { ManagerLink } from '../../packages/swarm/src/node/client/manager-link.ts'
+import { readIdentityVerdict } from '../../packages/swarm/src/node/client/recovery/identity-loss.ts'
 import { type AgentFleet, openAgentFleet } from '../cluster/support/agent-fleet.ts'
 
 const DAY_MS = 86_400_000

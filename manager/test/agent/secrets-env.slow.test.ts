@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { manualClock } from '../../../test/support/manual-clock.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { until } from '../../../test/support/until.ts'
-import { createNodeSecretReader } from '../../packages/agent/src/secrets/node-secrets.ts'
+import { createNodeSecretReader } from '../../packages/agent/src/secrets/granted/node-secrets.ts'
 
 const LISTEN = '127.0.0.1:4242'
 const BILLING = { prefix: 'billing.', grant: { zone: 'billing' } }

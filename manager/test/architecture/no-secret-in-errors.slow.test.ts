@@ -16,7 +16,7 @@ import {
 import { testCluster } from '../../../test/support/test-authority.ts'
 import { parseReference } from '../../packages/contract/src/secrets/parse-reference.ts'
 import { parseManagerAddress } from '../../packages/swarm/src/client/address.ts'
-import { fetchTrustBundle } from '../../packages/swarm/src/node/client/trust-bundle.ts'
+import { fetchTrustBundle } from '../../packages/swarm/src/node/client/joining/trust-bundle.ts'
 import { wireStatusOf } from '../../packages/swarm/src/wire/status.ts'
 
 const NOW = Date.UTC(2026, 10, 21, 12)

@@ -11,7 +11,7 @@ import { OPERATOR_COMMANDS } from '../../packages/cli/src/commands/commands.ts'
 import { formatEventLine } from '../../packages/cli/src/output/event-lines.ts'
 import type { NewTokenAnswer } from '../../packages/contract/src/answers/tokens.ts'
 import { ClusterError } from '../../packages/contract/src/errors.ts'
-import { serveOperatorSocket } from '../../packages/manager/src/server/operator-server.ts'
+import { serveOperatorSocket } from '../../packages/manager/src/server/operators/operator-server.ts'
 import { answerOf, type Outcome, operate } from '../cluster/support/operator-command.ts'
 
 const HOUR_MS = 3_600_000

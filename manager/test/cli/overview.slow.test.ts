@@ -22,7 +22,7 @@ import {
 import { createLogHealth } from '../../packages/manager/src/operations/health/log-health.ts'
 import { buildOverview, buildOverviewWithLiveWarnings } from '../../packages/manager/src/operations/health/overview.ts'
 import type { OperationContext } from '../../packages/manager/src/operations/operation-context.ts'
-import { createPresenceTracker } from '../../packages/manager/src/state/presence-tracker.ts'
+import { createPresenceTracker } from '../../packages/manager/src/state/nodes/presence-tracker.ts'
 import { openStore } from '../../packages/manager/src/state/store.ts'
 import { MAX_STORED_BYTES } from '../../packages/manager/src/state/stored-size.ts'
 import { createSecretWithId, runTask } from '../cluster/support/cluster-support.ts'

@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream'
 import { stripVTControlCharacters } from 'node:util'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { taskCommands } from '../../packages/cli/src/commands/task-commands.ts'
+import { taskCommands } from '../../packages/cli/src/commands/tasks/task-commands.ts'
 import type { OutputStyle } from '../../packages/cli/src/flags/command.ts'
 import { createEventPrinter } from '../../packages/cli/src/output/event-lines.ts'
 import { createOutputStyle } from '../../packages/cli/src/output/style.ts'

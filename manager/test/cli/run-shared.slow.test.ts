@@ -6,7 +6,7 @@ import { openManager } from 'leastwise'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createJwtSigner, jobClaims } from '../../../test/support/jwt-issuer.ts'
 import { until } from '../../../test/support/until.ts'
-import { runJwtCommand } from '../../packages/cli/src/flags/jwt-command.ts'
+import { runJwtCommand } from '../../packages/cli/src/flags/joining/jwt-command.ts'
 import { openRunCluster, sh, startCommand } from '../cluster/support/run-support.ts'
 
 const RELOADING = `cd "$LEASTWISE_SECRETS_DIR"; trap 'echo "has $(cat db)"' HUP; sleep 600 & echo "ready $LEASTWISE_SECRETS_DIR"; while :; do wait; done`

@@ -18,7 +18,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { isRoot } from '../../../test/packages/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
-import { translateFileSystemError } from '../../packages/contract/src/system/data-directory.ts'
+import { translateFileSystemError } from '../../packages/contract/src/system/files/data-directory.ts'
 import { contentOf, deliveryRoots, NOBODY, noOrdinaryUser, run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { answerOf, refusalCode } from '../cluster/support/operator-command.ts'
 

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { copyData } from '../../../test/support/copy-data.ts'
 import type { NodeAnswer } from '../../packages/contract/src/answers/nodes.ts'
 import type { NewTokenAnswer } from '../../packages/contract/src/answers/tokens.ts'
-import { loadCredentials } from '../../packages/contract/src/system/credentials.ts'
+import { loadCredentials } from '../../packages/contract/src/system/files/credentials.ts'
 import { Sandbox } from '../cluster/support/cluster-processes.ts'
 
 it('a worker with --leave-on-stop leaves the cluster on SIGTERM, so a worker started from a copy of its data directory is refused', async () => {

@@ -6,8 +6,8 @@ import { machineHas, requires } from '../../../test/support/probes.ts'
 import { createEventPrinter } from '../../packages/cli/src/output/event-lines.ts'
 import { formatTable } from '../../packages/cli/src/output/table.ts'
 import { ClusterError, toPublicError } from '../../packages/contract/src/errors.ts'
-import { formatAddress, parseAddress } from '../../packages/contract/src/system/address.ts'
-import { formatDuration, parseDuration } from '../../packages/contract/src/system/duration.ts'
+import { formatAddress, parseAddress } from '../../packages/contract/src/system/options/address.ts'
+import { formatDuration, parseDuration } from '../../packages/contract/src/system/options/duration.ts'
 import { operatorSocketPath } from '../../packages/contract/src/system/socket-paths.ts'
 
 describe('durations', () => {

@@ -7,9 +7,9 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { ClusterError } from '../../packages/contract/src/errors.ts'
-import { prepareDataDirectory } from '../../packages/contract/src/system/data-directory.ts'
-import { readPrivateFile } from '../../packages/contract/src/system/own-file.ts'
-import { readSecretFile } from '../../packages/contract/src/system/read-file.ts'
+import { prepareDataDirectory } from '../../packages/contract/src/system/files/data-directory.ts'
+import { readPrivateFile } from '../../packages/contract/src/system/files/own-file.ts'
+import { readSecretFile } from '../../packages/contract/src/system/files/read-file.ts'
 import { NOBODY } from '../cluster/support/cluster-processes.ts'
 
 const modeOf = (path: string): number => statSync(path).mode & 0o7777

@@ -25,7 +25,7 @@ import {
   type OperatorCommand,
   type ParsedArguments,
 } from './flags/command.ts'
-import { describeTrailingLineBreak, readStandardInput } from './flags/standard-input.ts'
+import { describeTrailingLineBreak, readStandardInput } from './flags/input/standard-input.ts'
 import { readTargetManager, targetManagerOptions } from './flags/target.ts'
 import { findMostSimilarName } from './help/similar-name.ts'
 import { checkAnswerWords } from './output/answer-words.ts'
@@ -247,7 +247,7 @@ async function dispatchCommand(typed: readonly string[], streams: StandardStream
     return await runConsole(given(1, consoleOptions), streams.stdout)
   }
   if (args[0] === 'trust') {
-    const { runTrustCommand } = await import('./commands/trust-commands.ts')
+    const { runTrustCommand } = await import('./commands/trust/trust-commands.ts')
     const count = args[1] === 'reader' ? 3 : 2
     return await runTrustCommand(args.slice(1, count).join(' '), (options) => given(count, options), streams)
   }

@@ -1,5 +1,5 @@
 import { askForSealedNames, type PlainChange, type RemoteManager, refuseSealedNames } from '@leastwise/operator'
-import { readTrustVariable } from './flags/trust-directory.ts'
+import { readTrustVariable } from './flags/trust/trust-directory.ts'
 
 /** Returns the sealed names of the directory in `LEASTWISE_TRUST`. They also count if a manager denies or has lost them. */
 export async function listNamesSealedHere(): Promise<readonly string[]> {

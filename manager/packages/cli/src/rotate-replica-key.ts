@@ -14,7 +14,7 @@ import {
 } from '@leastwise/manager'
 import { callManager } from '@leastwise/operator'
 import type { ClientSideCall, ParsedArguments } from './flags/command.ts'
-import { readPostgresFlags } from './flags/postgres-flags.ts'
+import { readPostgresFlags } from './flags/stores/postgres-flags.ts'
 
 /**
  * Whether one of the unlock keys in `others` opens the database. Also true if an earlier change to the unlock key

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { ClusterError } from '@leastwise/contract'
 import { resolveManagerOptions, startManager } from '@leastwise/manager'
 import type { ParsedArguments } from './flags/command.ts'
-import { readPostgresFlags } from './flags/postgres-flags.ts'
+import { readPostgresFlags } from './flags/stores/postgres-flags.ts'
 
 /** A manager replica that runs only for the duration of one command. */
 export interface TemporaryReplica extends AsyncDisposable {

@@ -8,9 +8,9 @@ import {
   checkValuesOfNewProgram,
 } from '../../../packages/agent/src/processes/first-reads.ts'
 import { createSecretServer } from '../../../packages/agent/src/processes/shared-secrets.ts'
-import { createGrantedSecretStore } from '../../../packages/agent/src/secrets/granted-values.ts'
-import type { NodeValues } from '../../../packages/agent/src/secrets/node-values.ts'
-import { createSecretReporter } from '../../../packages/agent/src/secrets/secret-reports.ts'
+import { createGrantedSecretStore } from '../../../packages/agent/src/secrets/granted/granted-values.ts'
+import type { NodeValues } from '../../../packages/agent/src/secrets/granted/node-values.ts'
+import { createSecretReporter } from '../../../packages/agent/src/secrets/receipts/secret-reports.ts'
 import { EXPIRY_LABEL, NODE_READER_ID_PREFIX } from '../../../packages/contract/src/secrets/grantee.ts'
 
 const { signal } = new AbortController()

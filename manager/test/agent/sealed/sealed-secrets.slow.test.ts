@@ -14,8 +14,8 @@ import {
   evolveCluster,
   snapshotEventsOf,
 } from '../../../packages/manager/src/state/cluster-decider.ts'
-import { decodeEvents } from '../../../packages/manager/src/state/event-kinds.ts'
-import { isSealedSecret } from '../../../packages/manager/src/state/parts/sealed-secrets.ts'
+import { decodeEvents } from '../../../packages/manager/src/state/events/event-kinds.ts'
+import { isSealedSecret } from '../../../packages/manager/src/state/parts/secrets/sealed-secrets.ts'
 import { findProgramObstacle } from '../../../packages/runner/src/programs/program-obstacle.ts'
 
 const SEALED = { sealed: { db: 'db' }, zone: 'pay' }

@@ -8,7 +8,7 @@ import { callManager } from 'leastwise/operator'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { until } from '../../../../test/support/until.ts'
-import { readJoinToken } from '../../../packages/cli/src/flags/token-flags.ts'
+import { readJoinToken } from '../../../packages/cli/src/flags/joining/token-flags.ts'
 
 let directory: string
 beforeEach(() => {

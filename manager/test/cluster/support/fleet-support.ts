@@ -7,7 +7,7 @@ import { removeExpiredEntries } from '../../../packages/manager/src/nodes/evicti
 import { forgetPresenceOfRemovedNodes } from '../../../packages/manager/src/nodes/forget-presence.ts'
 import { CHECK_INTERVAL_MS, removeAbsentNodes } from '../../../packages/manager/src/nodes/temporary/remove-absent.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
-import { createPresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'
+import { createPresenceTracker } from '../../../packages/manager/src/state/nodes/presence-tracker.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 
 const DAY_MS = 86_400_000

@@ -1,6 +1,6 @@
 import type { OperationCaller } from '../../../packages/contract/src/calls/caller.ts'
 import { createSharedAbortController } from '../../../packages/contract/src/system/shared-abort.ts'
-import { createDispatcher } from '../../../packages/manager/src/operations/dispatch.ts'
+import { createDispatcher } from '../../../packages/manager/src/operations/calls/dispatch.ts'
 import type { OperationHandler } from '../../../packages/manager/src/operations/handler.ts'
 
 /** Calls some handlers as the methods of a manager do, without a manager. */

@@ -8,7 +8,7 @@ import {
   createExternalSources,
   type ExternalSources,
 } from '../../../packages/manager/src/secrets/sources/external-sources.ts'
-import { secretHasValue } from '../../../packages/manager/src/state/secret-queries.ts'
+import { secretHasValue } from '../../../packages/manager/src/state/secrets/secret-queries.ts'
 import { type ClusterStore, openStore } from '../../../packages/manager/src/state/store.ts'
 
 export const ROUND_MS = 30_000

@@ -3,7 +3,7 @@
 import * as managerPackage from '@leastwise/manager'
 import { expect, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { serveOperatorSocket } from '../../../packages/manager/src/server/operator-server.ts'
+import { serveOperatorSocket } from '../../../packages/manager/src/server/operators/operator-server.ts'
 import { operate } from '../../cluster/support/operator-command.ts'
 import { createPageReader, textOf } from '../../console/page-text.ts'
 import { openBed } from '../../manager/nodes/restore/restore-bed.ts'

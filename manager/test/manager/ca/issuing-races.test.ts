@@ -19,8 +19,8 @@ import { createCertificateIssuing } from '../../../packages/manager/src/ca/issui
 import type { Admission } from '../../../packages/manager/src/ports/issuing.ts'
 import type { RootSigner } from '../../../packages/manager/src/ports/root-signer.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../../packages/manager/src/state/founded-cluster.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
 import { type ClusterStore, openStore } from '../../../packages/manager/src/state/store.ts'
 
 const WORKER = testNodeId(7)

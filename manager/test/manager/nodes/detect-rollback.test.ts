@@ -3,7 +3,7 @@ import { memoryLog } from 'leastwise/raftlog'
 import { expect, it } from 'vitest'
 import { until } from '../../../../test/support/until.ts'
 import { createRollbackDetector, withRollbackDetection } from '../../../packages/manager/src/nodes/detect-rollback.ts'
-import { lastRestoreTimeOf } from '../../../packages/manager/src/state/last-restore.ts'
+import { lastRestoreTimeOf } from '../../../packages/manager/src/state/restores/last-restore.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 
 const START = Date.UTC(2026, 11, 1)

@@ -6,7 +6,7 @@ import { shouldDrainOldRootConnections } from '../../../packages/manager/src/ca/
 import { startRootRotation } from '../../../packages/manager/src/ca/root/start-rotation.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { requireFoundedAuthority } from '../../../packages/manager/src/state/founded-cluster.ts'
-import { planRetirement } from '../../../packages/manager/src/state/incident-plans.ts'
+import { planRetirement } from '../../../packages/manager/src/state/incidents/incident-plans.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 
 type Step = 'finish' | 'planned' | 'remove a manager' | 'unplanned'

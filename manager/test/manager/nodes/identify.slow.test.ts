@@ -30,10 +30,10 @@ import { dial, identityOf, listen, type TestServer } from '../../../../test/bloc
 import { type TestCluster, testCluster, testNodeId } from '../../../../test/support/test-authority.ts'
 import { createPeerIdentifier } from '../../../packages/manager/src/nodes/identify.ts'
 import { createPeerAuthorization } from '../../../packages/manager/src/nodes/peer-authorization.ts'
-import { createManagerProofVerifier } from '../../../packages/manager/src/server/manager-proofs.ts'
+import { createManagerProofVerifier } from '../../../packages/manager/src/server/peers/manager-proofs.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 
 const WORKER = testNodeId(7)

@@ -11,7 +11,7 @@ import {
   admitsJobsOfStrangers,
   checkGitHubEvent,
 } from '../../../packages/manager/src/nodes/join-rules/github-events.ts'
-import { buildSetJoinRuleCommands } from '../../../packages/manager/src/operations/join-rule-operations.ts'
+import { buildSetJoinRuleCommands } from '../../../packages/manager/src/operations/nodes/join-rule-operations.ts'
 import { emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import {
   type JoinRuleEvent,

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest'
 import { createJwtSigner, jobClaims } from '../../../../test/support/jwt-issuer.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { readRuleJoinRecord } from '../../../packages/agent/src/directory/identity-store.ts'
-import { saveRecoveryKey } from '../../../packages/contract/src/system/credentials.ts'
+import { saveRecoveryKey } from '../../../packages/contract/src/system/files/credentials.ts'
 import { createJoinTokenWithZeroSecret, jwtOwnerOf } from '../../../packages/peer/src/joining/rule-join.ts'
 
 it('a worker that is killed before saving its certificate gets the same node id when joining again, even with a new JWT (new jti)', async () => {

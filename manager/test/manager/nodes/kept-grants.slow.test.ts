@@ -3,9 +3,9 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { createTestbed } from 'leastwise/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { emptyCluster, snapshotEventsOf } from '../../../packages/manager/src/state/cluster-decider.ts'
-import { buildExpireKeptGrantsCommands } from '../../../packages/manager/src/state/kept-grants.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/events/validate-events.ts'
 import { encodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'
-import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
+import { buildExpireKeptGrantsCommands } from '../../../packages/manager/src/state/secrets/kept-grants.ts'
 import { BUILDS, clusterWith, HOUR_MS, MINUTE_MS } from '../../cluster/support/join-rule-rig.ts'
 
 const NAMES = ['db', 'mail', 'shop']

@@ -12,7 +12,7 @@ import {
   snapshotEventsOf,
 } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent } from '../../../packages/manager/src/state/cluster-state.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
 import { buildSetLabelsCommand, labelsOf } from '../../../packages/manager/src/state/parts/labels.ts'
 import { idOf, joinCommands } from '../../cluster/support/fleet-support.ts'
 import { BUILDS, clusterWith, MANAGER } from '../../cluster/support/join-rule-rig.ts'

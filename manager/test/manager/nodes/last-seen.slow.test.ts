@@ -15,8 +15,8 @@ import {
   encryptLastSeenRecords,
   openLastSeenFile,
 } from '../../../packages/manager/src/nodes/last-seen-file.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
-import { createPresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
+import { createPresenceTracker } from '../../../packages/manager/src/state/nodes/presence-tracker.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 import { nodeId } from '../../cluster/support/cluster-support.ts'
 

@@ -11,10 +11,10 @@ import { signRecovery } from '../../../../blocks/membership/src/recovery/recover
 import { hashPublicKey } from '../../../../packages/tokens/src/token-hash.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { type TestNode, testCluster } from '../../../../test/support/test-authority.ts'
-import { loadRecoveryKey, saveRecoveryKey } from '../../../packages/contract/src/system/credentials.ts'
+import { loadRecoveryKey, saveRecoveryKey } from '../../../packages/contract/src/system/files/credentials.ts'
 import { createCertificateIssuing } from '../../../packages/manager/src/ca/issuing/issuing.ts'
 import { createRecoveryPort } from '../../../packages/manager/src/nodes/recovering.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 
 const HOUR_MS = 3_600_000

@@ -12,9 +12,9 @@ import { createLogHealth } from '../../../packages/manager/src/operations/health
 import type { LogEngine } from '../../../packages/manager/src/ports/engine.ts'
 import type { StaleSecret } from '../../../packages/manager/src/secrets/sources/staleness.ts'
 import { buildSecretReportCommands } from '../../../packages/manager/src/secrets/take-reports.ts'
-import { createPresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'
+import { decodeClusterSnapshot } from '../../../packages/manager/src/state/events/validate-events.ts'
+import { createPresenceTracker } from '../../../packages/manager/src/state/nodes/presence-tracker.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
-import { decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 import { createSecretWithId, nodeId, runTask } from '../../cluster/support/cluster-support.ts'
 
 /** A manager with the secret db, and the events that it announces by itself. */

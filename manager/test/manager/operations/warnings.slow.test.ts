@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import type { Manager } from 'leastwise'
 import { describe, expect, it } from 'vitest'
 import { parseAbilities } from '../../../packages/contract/src/nodes/abilities.ts'
-import { createPresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'
-import { groupNodesByAbilities } from '../../../packages/manager/src/state/shared-abilities.ts'
+import { createPresenceTracker } from '../../../packages/manager/src/state/nodes/presence-tracker.ts'
+import { groupNodesByAbilities } from '../../../packages/manager/src/state/nodes/shared-abilities.ts'
 import { openAgentBed } from '../../cluster/support/agent-bed.ts'
 
 const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000]

@@ -9,7 +9,7 @@ import {
   prepareStaleNodeReaderCleanup,
 } from '../../../packages/manager/src/secrets/node-readers.ts'
 import { buildSecretReportCommands } from '../../../packages/manager/src/secrets/take-reports.ts'
-import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
+import { followAssignmentSets } from '../../../packages/manager/src/server/assignments/assignment-sets.ts'
 import {
   decideCluster,
   emptyCluster,
@@ -17,11 +17,11 @@ import {
   snapshotEventsOf,
 } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/events/validate-events.ts'
 import { encodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'
-import { activeNodeReadersOf, findGrant } from '../../../packages/manager/src/state/parts/grant-book.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
+import { activeNodeReadersOf, findGrant } from '../../../packages/manager/src/state/parts/secrets/grant-book.ts'
 import { encodeClusterSnapshot, openStore } from '../../../packages/manager/src/state/store.ts'
-import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 import { createSecretWithId, nodeId } from '../../cluster/support/cluster-support.ts'
 
 const NOW = 1_800_000_000_000

@@ -14,13 +14,13 @@ import {
   snapshotEventsOf,
 } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
-import { decodeEvents } from '../../../packages/manager/src/state/event-kinds.ts'
+import { decodeEvents } from '../../../packages/manager/src/state/events/event-kinds.ts'
 import { encodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'
 import {
   listStoredReceipts,
   MAX_RECEIPTS,
   receiptsStatePart,
-} from '../../../packages/manager/src/state/parts/receipt-book.ts'
+} from '../../../packages/manager/src/state/parts/secrets/receipt-book.ts'
 import { createSecretWithId, nodeId, runTask } from '../../cluster/support/cluster-support.ts'
 
 const NODE = nodeId(1)

@@ -6,8 +6,8 @@ import { manualClock } from '../../../../test/support/manual-clock.ts'
 import { parseTemplate } from '../../../packages/contract/src/secrets/templates/parse-template.ts'
 import type { OperationContext } from '../../../packages/manager/src/operations/operation-context.ts'
 import { listSecretReaders } from '../../../packages/manager/src/operations/reach/explain-secret.ts'
-import { createSecretRotationHandlers } from '../../../packages/manager/src/operations/rotation-operations.ts'
-import { createSecretHandlers } from '../../../packages/manager/src/operations/secret-operations.ts'
+import { createSecretRotationHandlers } from '../../../packages/manager/src/operations/secrets/rotation-operations.ts'
+import { createSecretHandlers } from '../../../packages/manager/src/operations/secrets/secret-operations.ts'
 import type { ManagerComponents } from '../../../packages/manager/src/ports/components.ts'
 import { findSecret } from '../../../packages/manager/src/secrets/find-secret.ts'
 import {
@@ -16,7 +16,7 @@ import {
 } from '../../../packages/manager/src/secrets/secret-holders.ts'
 import { buildSecretReportCommands } from '../../../packages/manager/src/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
-import { secretHasValue } from '../../../packages/manager/src/state/secret-queries.ts'
+import { secretHasValue } from '../../../packages/manager/src/state/secrets/secret-queries.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 import {
   createSecretRotationCalls,

@@ -4,7 +4,7 @@ import { generateUnlockKey } from 'leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { createSecret } from '../../../../test/packages/secrets/catalogue/catalogue-driver.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { touchedSecrets } from '../../../packages/manager/src/state/touched-secrets.ts'
+import { touchedSecrets } from '../../../packages/manager/src/state/secrets/touched-secrets.ts'
 
 it('names only the new secret in a catalogue that a journal has restored', async () => {
   const options = { ...secretCatalogue, directory: tempDir(), unlockKey: generateUnlockKey() }

@@ -4,9 +4,9 @@ import { listSecrets } from 'leastwise/secrets'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
 import { encodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'
-import { countActiveTasksOnNode } from '../../../packages/manager/src/state/parts/task-list.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
+import { countActiveTasksOnNode } from '../../../packages/manager/src/state/parts/tasks/task-list.ts'
 import { createSecretWithId, nodeId, runTask } from '../../cluster/support/cluster-support.ts'
 
 const NOW = Date.UTC(2026, 10, 21, 12)

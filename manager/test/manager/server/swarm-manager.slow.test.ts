@@ -11,10 +11,10 @@ import { buildCertificateAnswer } from '../../../packages/manager/src/nodes/cert
 import { prepareJoinToken } from '../../../packages/manager/src/nodes/create-token.ts'
 import { createSwarmManager } from '../../../packages/manager/src/server/swarm-manager.ts'
 import type { ClusterCommand, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../../packages/manager/src/state/founded-cluster.ts'
-import { findTask } from '../../../packages/manager/src/state/parts/task-list.ts'
-import { createPresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
+import { createPresenceTracker } from '../../../packages/manager/src/state/nodes/presence-tracker.ts'
+import { findTask } from '../../../packages/manager/src/state/parts/tasks/task-list.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 import { createSecretWithId, runTask } from '../../cluster/support/cluster-support.ts'
 

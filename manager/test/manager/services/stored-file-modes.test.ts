@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { requireService } from '../../../packages/manager/src/services/define-service.ts'
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
-import { listTasks } from '../../../packages/manager/src/state/parts/task-list.ts'
-import { applyEntry } from '../../../packages/manager/src/state/validate-events.ts'
+import { applyEntry } from '../../../packages/manager/src/state/events/validate-events.ts'
+import { listTasks } from '../../../packages/manager/src/state/parts/tasks/task-list.ts'
 
 const file = new URL('../../vectors/cluster/file-modes.json', import.meta.url)
 const { entries } = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly string[] }

@@ -16,10 +16,13 @@ import {
   evolveCluster,
   snapshotEventsOf,
 } from '../../../packages/manager/src/state/cluster-decider.ts'
-import { listServiceCopies, listServicesUsingSecret } from '../../../packages/manager/src/state/parts/service-list.ts'
-import { listTasks } from '../../../packages/manager/src/state/parts/task-list.ts'
-import { findVolumeDetails, listVolumeNodeIds } from '../../../packages/manager/src/state/parts/volumes.ts'
-import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/events/validate-events.ts'
+import {
+  listServiceCopies,
+  listServicesUsingSecret,
+} from '../../../packages/manager/src/state/parts/tasks/service-list.ts'
+import { listTasks } from '../../../packages/manager/src/state/parts/tasks/task-list.ts'
+import { findVolumeDetails, listVolumeNodeIds } from '../../../packages/manager/src/state/parts/tasks/volumes.ts'
 
 const file = new URL('../../vectors/cluster/services.json', import.meta.url)
 const stored = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly string[]; snapshot: string }

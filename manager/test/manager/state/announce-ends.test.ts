@@ -6,7 +6,7 @@ import { createNewCluster } from '../../../packages/manager/src/founding/new-clu
 import { announceRemovalsAndTaskEnds } from '../../../packages/manager/src/state/announce-ends.ts'
 import { evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
 import { type ClusterStore, openStore } from '../../../packages/manager/src/state/store.ts'
 import { nodeId } from '../../cluster/support/cluster-support.ts'
 

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { verifySignedHistory } from '../../../packages/manager/src/keys/signed-history.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/events/validate-events.ts'
 import {
   auditStatePart,
   buildAuditCommand,
@@ -13,7 +14,6 @@ import {
   newestAuditNumberOf,
 } from '../../../packages/manager/src/state/parts/audit-trail.ts'
 import { encodeClusterSnapshot } from '../../../packages/manager/src/state/store.ts'
-import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 import { createSecret } from '../../cluster/support/cluster-support.ts'
 
 const by = { kind: 'socket' } as const

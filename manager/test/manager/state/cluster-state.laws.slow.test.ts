@@ -12,7 +12,7 @@ import {
 } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import { decodePlainData, encodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'
-import { findTask } from '../../../packages/manager/src/state/parts/task-list.ts'
+import { findTask } from '../../../packages/manager/src/state/parts/tasks/task-list.ts'
 import { createSecretWithId, mintToken, nodeId, runTask } from '../../cluster/support/cluster-support.ts'
 
 const cluster = await testCluster()

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
-import { decodeEvents } from '../../../packages/manager/src/state/event-kinds.ts'
+import { decodeEvents } from '../../../packages/manager/src/state/events/event-kinds.ts'
 import { MAX_MANAGERS, managersStatePart } from '../../../packages/manager/src/state/parts/manager-list.ts'
 
 describe('the list of managers', () => {

@@ -2,7 +2,7 @@ import { EtcdLogError, type SharedLog } from 'leastwise/raftlog-etcd'
 import { describe, expect, it, vi } from 'vitest'
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
-import { applyEntry } from '../../../packages/manager/src/state/validate-events.ts'
+import { applyEntry } from '../../../packages/manager/src/state/events/validate-events.ts'
 import { createSharedLogCommitter } from '../../../packages/manager/src/stores/shared/shared-commits.ts'
 
 const CREATE: ClusterCommand = {

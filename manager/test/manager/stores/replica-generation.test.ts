@@ -1,7 +1,7 @@
 import { systemClock } from '@leastwise/base/node/clock.ts'
 import { memoryLog } from 'leastwise/raftlog'
 import { expect, it, vi } from 'vitest'
-import { EVENT_GENERATION } from '../../../packages/manager/src/state/event-generation.ts'
+import { EVENT_GENERATION } from '../../../packages/manager/src/state/events/event-generation.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 import { raiseGenerationAfterUpgrade } from '../../../packages/manager/src/stores/replicas/replica-generation.ts'
 import { readOtherReplicas } from '../../../packages/manager/src/stores/replicas/replica-presence.ts'

@@ -25,7 +25,10 @@ import { createNewCluster } from '../../../packages/manager/src/founding/new-clu
 import type { ManagerIdentity } from '../../../packages/manager/src/keys/manager-keys.ts'
 import { signStatement } from '../../../packages/manager/src/keys/signed-statements.ts'
 import { requireFoundedAuthority } from '../../../packages/manager/src/state/founded-cluster.ts'
-import { createPresenceTracker, type PresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'
+import {
+  createPresenceTracker,
+  type PresenceTracker,
+} from '../../../packages/manager/src/state/nodes/presence-tracker.ts'
 import type { ClusterStore } from '../../../packages/manager/src/state/store.ts'
 import { encodeSignedStatement } from '../../../packages/manager/src/stores/etcd/admission-statement.ts'
 import {

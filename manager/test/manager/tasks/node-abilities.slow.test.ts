@@ -7,16 +7,16 @@ import {
   formatAbilities,
   parseAbilities,
 } from '../../../packages/contract/src/nodes/abilities.ts'
-import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
-import { withholdUnsupportedTasks } from '../../../packages/manager/src/server/node-abilities.ts'
+import { followAssignmentSets } from '../../../packages/manager/src/server/assignments/assignment-sets.ts'
+import { withholdUnsupportedTasks } from '../../../packages/manager/src/server/assignments/node-abilities.ts'
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
-import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/events/validate-events.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/nodes/eviction-commands.ts'
+import { createPresenceTracker } from '../../../packages/manager/src/state/nodes/presence-tracker.ts'
+import { groupNodesByAbilities } from '../../../packages/manager/src/state/nodes/shared-abilities.ts'
 import { isDrained } from '../../../packages/manager/src/state/parts/drains.ts'
-import { findTask } from '../../../packages/manager/src/state/parts/task-list.ts'
-import { createPresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'
-import { groupNodesByAbilities } from '../../../packages/manager/src/state/shared-abilities.ts'
+import { findTask } from '../../../packages/manager/src/state/parts/tasks/task-list.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
-import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 import { checkRequestedNode, chooseNode } from '../../../packages/manager/src/tasks/choose-node.ts'
 import { buildTaskCreationCommands } from '../../../packages/manager/src/tasks/creation-commands.ts'
 import {

@@ -2,11 +2,11 @@ import { systemRandom } from 'leastwise/identity/node'
 import { expect, it } from 'vitest'
 import { emptyCluster, snapshotEventsOf } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/events/validate-events.ts'
 import {
   identityGrantsStatePart,
   listGrantUsesOfNode,
 } from '../../../packages/manager/src/state/parts/identity/identity-grants.ts'
-import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 import stored from '../../vectors/cluster/identity-grants.json' with { type: 'json' }
 
 const encode = (events: object): Buffer => Buffer.from(JSON.stringify(events))

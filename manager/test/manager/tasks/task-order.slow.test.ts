@@ -1,11 +1,11 @@
 import { memoryLog } from 'leastwise/raftlog'
 import { createTestbed } from 'leastwise/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
+import { followAssignmentSets } from '../../../packages/manager/src/server/assignments/assignment-sets.ts'
 import { emptyCluster, snapshotEventsOf } from '../../../packages/manager/src/state/cluster-decider.ts'
-import { listTasks } from '../../../packages/manager/src/state/parts/task-list.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/events/validate-events.ts'
+import { listTasks } from '../../../packages/manager/src/state/parts/tasks/task-list.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
-import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 import stored from '../../vectors/cluster/task-order.json' with { type: 'json' }
 
 it('tasks that are created in the same millisecond start, and are listed, in the order of their creation', async () => {

@@ -1,5 +1,5 @@
 import { assert, beforeAll, describe, expect, it } from 'vitest'
-import { followAssignmentSets } from '../../../packages/manager/src/server/assignment-sets.ts'
+import { followAssignmentSets } from '../../../packages/manager/src/server/assignments/assignment-sets.ts'
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import {
@@ -8,7 +8,7 @@ import {
   type TaskList,
   type TaskRecord,
   tasksStatePart,
-} from '../../../packages/manager/src/state/parts/task-list.ts'
+} from '../../../packages/manager/src/state/parts/tasks/task-list.ts'
 import { goingThrough } from '../../cluster/support/cluster-support.ts'
 
 const NODES = 10_000

@@ -3,7 +3,7 @@ import { expect } from 'vitest'
 import { createPendingKey } from '../../../../blocks/mtls/src/key-file/next-key.ts'
 import { entry } from '../../../../test/mistakes/support/catalogue.ts'
 import { signal, worker } from '../../../../test/mistakes/support/cluster.ts'
-import { createPendingKeyStore } from '../../../packages/swarm/src/node/client/pending-key-store.ts'
+import { createPendingKeyStore } from '../../../packages/swarm/src/node/client/renewal/pending-key-store.ts'
 
 for (const savedKey of [null, await createPendingKey()])
   entry(

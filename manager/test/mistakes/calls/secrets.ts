@@ -9,8 +9,12 @@ import { parseService } from '../../../packages/contract/src/secrets/parse-servi
 import { parseTemplate } from '../../../packages/contract/src/secrets/templates/parse-template.ts'
 import { filesOf, renderTemplate } from '../../../packages/contract/src/secrets/templates/template.ts'
 import { readTemplates, withTemplates } from '../../../packages/contract/src/secrets/templates/templated-files.ts'
-import { changedSecrets, secretHasValue, validValuesOf } from '../../../packages/manager/src/state/secret-queries.ts'
-import { touchedSecrets } from '../../../packages/manager/src/state/touched-secrets.ts'
+import {
+  changedSecrets,
+  secretHasValue,
+  validValuesOf,
+} from '../../../packages/manager/src/state/secrets/secret-queries.ts'
+import { touchedSecrets } from '../../../packages/manager/src/state/secrets/touched-secrets.ts'
 import { startProgram } from '../../../packages/runner/src/programs/process/start-program.ts'
 
 const owner = { uid: null, gid: null, mode: 0o400 }

@@ -9,7 +9,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { requires } from '../../../../test/support/probes.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'
-import { splitStdoutAndStderr } from '../../../packages/runner/src/containers/container-output.ts'
+import { splitStdoutAndStderr } from '../../../packages/runner/src/containers/running/container-output.ts'
 import { Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { MockContainer, MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
 

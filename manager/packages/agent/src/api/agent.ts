@@ -1,7 +1,7 @@
 import type { EventStream, NodeAnnouncement } from '@leastwise/contract'
 import type { NodeHttp, ServiceTls } from '@leastwise/peer'
 import type { IdentityBundle, ServiceIdentity } from '../identities/identity-api.ts'
-import type { AgentSecrets } from '../secrets/secrets-api.ts'
+import type { AgentSecrets } from '../secrets/granted/secrets-api.ts'
 import type { AgentTaskHandler } from '../tasks/handlers/task-handler.ts'
 import type { NetworkKeys } from './network-keys.ts'
 

@@ -1,10 +1,10 @@
 import { createBackoff, createDeadline } from '@leastwise/base'
 import { asError, errorCodeOf, toPublicError } from '@leastwise/contract'
 import { SecretsError } from '@leastwise/secrets/errors.ts'
-import type { GrantAccess } from '../secrets/granted-files.ts'
-import type { HeldValue } from '../secrets/granted-values.ts'
-import type { NodeValues } from '../secrets/node-values.ts'
-import { FIRST_READ_TIMEOUT_MS } from '../secrets/secret-requests.ts'
+import type { GrantAccess } from '../secrets/granted/granted-files.ts'
+import type { HeldValue } from '../secrets/granted/granted-values.ts'
+import type { NodeValues } from '../secrets/granted/node-values.ts'
+import { FIRST_READ_TIMEOUT_MS } from '../secrets/granted/secret-requests.ts'
 
 // A node keeps a value that has expired, or whose signature has ended, for the processes that have read it. Another
 // process of the node must not get that value, because it would not get it on a node of its own.

@@ -3,7 +3,7 @@ import { systemDigest } from '@leastwise/base/node/crypto.ts'
 import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { Repository } from '@leastwise/trust'
 import { openReaderKey, type ReaderKey } from '@leastwise/trust/node'
-import type { SealedGrants } from '../secrets/granted-values.ts'
+import type { SealedGrants } from '../secrets/granted/granted-values.ts'
 
 /** The reader keys of a node's processes. They have one zone and one root, and differ while a key is being replaced. */
 export interface ReaderKeys extends Pick<ReaderKey, 'verify'>, Pick<SealedGrants, 'addReaderKey'> {

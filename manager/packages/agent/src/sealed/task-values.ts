@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { SecretReader } from '@leastwise/secrets/ports.ts'
 import { Secret } from '@leastwise/secrets/secret.ts'
-import { stripRotationSuffix } from '../secrets/task-contents.ts'
+import { stripRotationSuffix } from '../secrets/tasks/task-contents.ts'
 import type { ValueVerifier } from './value-verifier.ts'
 
 /** The opened values of a node's tasks, by the digest of their files. Each file is decrypted once. */

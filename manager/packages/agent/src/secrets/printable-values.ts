@@ -3,7 +3,7 @@ import type { Secret } from '@leastwise/secrets/secret.ts'
 import type { Placeholder, Template } from '@leastwise/secrets/templates/placeholder.ts'
 import { isIdentityFileId } from '../identities/identity-files.ts'
 import { formIdOf, type SecretValuePool } from './shared-values.ts'
-import { withoutTrailingLineBreaks } from './task-environment.ts'
+import { withoutTrailingLineBreaks } from './tasks/task-environment.ts'
 
 /** The current and former values of a task's secrets. They are masked in the task's output. */
 export interface MaskedValueStore {

@@ -3,10 +3,10 @@ import type { Clock } from '@leastwise/base'
 import { type AnnounceNodeEvent, stopGracefully } from '@leastwise/contract'
 import type { IsolationLevel } from '@leastwise/worker/isolation/isolation-capabilities.ts'
 import type { RunningTask } from '@leastwise/worker/processes/start-task.ts'
-import type { SecretReporter } from '../secrets/secret-reports.ts'
-import { createSecretUpdater } from '../secrets/secret-updates.ts'
-import { createSecretUseTracker, type SecretUseTracker } from '../secrets/secret-uptake.ts'
-import type { TaskSecrets, VersionsBySecretId } from '../secrets/task-secrets.ts'
+import type { SecretReporter } from '../secrets/receipts/secret-reports.ts'
+import { createSecretUseTracker, type SecretUseTracker } from '../secrets/receipts/secret-uptake.ts'
+import { createSecretUpdater } from '../secrets/tasks/secret-updates.ts'
+import type { TaskSecrets, VersionsBySecretId } from '../secrets/tasks/task-secrets.ts'
 
 /** Keeps the secrets of a running task up to date, and reports to the manager which versions the task uses. */
 export interface TrackedTask extends Pick<SecretUseTracker, 'read' | 'watch'> {

@@ -13,9 +13,9 @@ import {
   unlockManager,
 } from '@leastwise/contract'
 import type { OperatorCommand, ParsedArguments } from '../flags/command.ts'
-import { readUnlockKey } from '../flags/unlock-key.ts'
+import { readUnlockKey } from '../flags/input/unlock-key.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
-import { formatPinnedKeyReplacedNotice } from './node-commands.ts'
+import { formatPinnedKeyReplacedNotice } from './nodes/node-commands.ts'
 import { formatWarning } from './overview-command.ts'
 
 const ROOT_KEY_LOCATION_TEXTS = {

@@ -24,7 +24,7 @@ export const rootCommands: readonly OperatorCommand[] = [
     usage: 'root rotate [--exposed] [--evict-after 7d] [--token-overlap 1d] [--ca-cert FILE [--ca-key FILE]]',
     summary: 'rotate the root; nodes renew by themselves, and those that do not are waited for, or removed',
     ask: async (input, { given }) => {
-      const { readSuppliedCaFlags } = await import('../flags/own-ca-flags.ts')
+      const { readSuppliedCaFlags } = await import('../flags/ca/own-ca-flags.ts')
       const { certificates, privateKey = null } = readSuppliedCaFlags(given) ?? {}
       return buildRequest(rotateRoot, {
         ...input,

@@ -24,7 +24,7 @@ const hasAnyFlag = (given: ParsedArguments, ...flags: readonly string[]): boolea
 async function readManagerOfJob(given: ParsedArguments, signal = new AbortController().signal): Promise<RemoteManager> {
   const [{ obtainJobIdentity }, { readJoinRuleFlags }, { readTunnelFlags }] = await Promise.all([
     import('@leastwise/operator/job-identity'),
-    import('./token-flags.ts'),
+    import('./joining/token-flags.ts'),
     import('./tunnel-flags.ts'),
   ])
   const [manager, { join }] = [readStringOption(given, 'manager'), readJoinRuleFlags(given)]
@@ -60,7 +60,7 @@ export async function readTargetManager(given: ParsedArguments, until?: AbortSig
     // such a command.
     const [{ openOperatorIdentity }, { readTrustFlags }, { readTunnelFlags }] = await Promise.all([
       import('@leastwise/operator/signed-identity'),
-      import('./trust-flags.ts'),
+      import('./trust/trust-flags.ts'),
       import('./tunnel-flags.ts'),
     ])
     const over = new AbortController()

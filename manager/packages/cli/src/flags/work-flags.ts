@@ -105,6 +105,6 @@ export const completeTaskInputOrSignedWork: typeof completeTaskInputFromFlags = 
     if (given.options['trust'] !== undefined) throw new ClusterError('USAGE', '--trust is for --signed; leave it out')
     return await completeTaskInputRequiringWork(input, given)
   }
-  const { addSignedWork } = await import('./signed-work.ts')
+  const { addSignedWork } = await import('./trust/signed-work.ts')
   return await addSignedWork(name, await completeTaskInputFromFlags(input, given), given)
 }

@@ -1,7 +1,7 @@
 import type { Writable } from 'node:stream'
 import { ClusterError, printAndFlush } from '@leastwise/contract'
 import type { ParsedArguments } from '../flags/command.ts'
-import { readStandardInput } from '../flags/standard-input.ts'
+import { readStandardInput } from '../flags/input/standard-input.ts'
 import { completeLine } from './complete-line.ts'
 
 // The scripts ask the program at each press of Tab, so they stay valid after an upgrade. They send the line on standard

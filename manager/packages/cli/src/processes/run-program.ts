@@ -12,7 +12,7 @@ import { runProgram, type SignalStandIns } from '@leastwise/runner/run-program'
 import { describeUsageProblem, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readFields } from '../flags/field-flags.ts'
 import { toParserOptions } from '../flags/flag-table.ts'
-import { readJoinSettings } from '../flags/join-flags.ts'
+import { readJoinSettings } from '../flags/joining/join-flags.ts'
 import { runFlags } from '../flags/run-flags.ts'
 import { completeTaskInputFromFlags } from '../flags/work-flags.ts'
 import { formatEventLine } from '../output/event-lines.ts'
@@ -49,8 +49,8 @@ async function readSealingFlags(
   given: ParsedArguments,
 ): Promise<Pick<NodeSettings, 'readerKey' | 'trust' | 'trustSource' | 'openTrustSource'>> {
   if (given.options['reader-key-file'] === undefined) return {}
-  const reader = await (await import('../flags/reader-key-flag.ts')).readReaderKeyFlag(given, [])
-  const { locateTrustSource, openMetadataSource, readTrustFlags } = await import('../flags/trust-flags.ts')
+  const reader = await (await import('../flags/worker/reader-key-flag.ts')).readReaderKeyFlag(given, [])
+  const { locateTrustSource, openMetadataSource, readTrustFlags } = await import('../flags/trust/trust-flags.ts')
   const trust = readTrustFlags(given, new AbortController().signal, { hasManagers: true, keyRoot: reader?.root })
   if (reader === null || trust === null) return {}
   const place = readStringOption(given, 'trust-source')

@@ -1,4 +1,4 @@
-import { checkArgument, type ExpectedType, refuseUndefinedOptions, validateOptions } from '../system/options.ts'
+import { checkArgument, type ExpectedType, refuseUndefinedOptions, validateOptions } from '../system/options/options.ts'
 import { type FieldKindRules, RULES_BY_FIELD_KIND } from './field-kinds.ts'
 import {
   type AnyOperation,

@@ -1,6 +1,6 @@
 import { copyData } from '@leastwise/base'
 import type { Grantee } from '../secrets/grantee.ts'
-import type { ExpectedType } from '../system/options.ts'
+import type { ExpectedType } from '../system/options/options.ts'
 import type { TaskIdentity } from '../tasks/task-identity.ts'
 
 /** A template in a request. Without `format`, the file name decides the format. */

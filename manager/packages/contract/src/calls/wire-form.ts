@@ -1,6 +1,6 @@
 import { ClusterError } from '../errors.ts'
 import { importSecrets } from '../operations/secrets.ts'
-import { hasExpectedType } from '../system/options.ts'
+import { hasExpectedType } from '../system/options/options.ts'
 import { type FieldKindRules, RULES_BY_FIELD_KIND } from './field-kinds.ts'
 import {
   type AnyOperation,

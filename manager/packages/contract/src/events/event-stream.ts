@@ -1,6 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { copyData, createNotifier } from '@leastwise/base'
-import { validateOptions } from '../system/options.ts'
+import { validateOptions } from '../system/options/options.ts'
 import type { Announcement, MissedEventsNotice } from './events.ts'
 import { callListener } from './listener.ts'
 

@@ -2,7 +2,7 @@ import type { RemovalAnswer } from '../answers/common.ts'
 import type { OperatorAnswer, OperatorIdentityAnswer, OperatorRemoval, OperatorRights } from '../answers/operators.ts'
 import type { OperationCaller, Place, Reading } from '../calls/caller.ts'
 import { type CallOperation, defineListOperation, type ListOperation, type NoFields } from '../calls/operation.ts'
-import { refuseUndefinedOptions, validateOptions } from '../system/options.ts'
+import { refuseUndefinedOptions, validateOptions } from '../system/options/options.ts'
 import { warnOnce } from '../system/warn-once.ts'
 
 /** The request for an operator's identity. */

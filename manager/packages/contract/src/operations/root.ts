@@ -2,7 +2,7 @@ import { copyWithKeys } from '@leastwise/base'
 import type { RootAnswer } from '../answers/ca.ts'
 import { type Abortable, type OperationCaller, type Place, type Reading, readFirstPart } from '../calls/caller.ts'
 import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '../calls/operation.ts'
-import { checkArgument, hasExpectedType } from '../system/options.ts'
+import { checkArgument, hasExpectedType } from '../system/options/options.ts'
 
 /** Options of a root rotation. */
 export interface RootRotation {
@@ -122,7 +122,7 @@ async function convertRootKeyOptionToDer(
   if (!hasExpectedType(options, 'an object') || !('privateKey' in options))
     return options as Omit<RootRotation, 'privateKey'>
   checkArgument('root.rotate', 'privateKey', options.privateKey, 'a string or bytes')
-  const { parsePrivateKeyFile } = await import('../system/private-key.ts')
+  const { parsePrivateKeyFile } = await import('../system/files/private-key.ts')
   return { ...options, privateKey: parsePrivateKeyFile(Buffer.from(options.privateKey), 'privateKey of root.rotate') }
 }
 

@@ -13,7 +13,7 @@ import {
 import type { Grantee } from '../secrets/grantee.ts'
 import type { Receipt, ReceiptsFileHeader, ReceiptsFileSignature } from '../secrets/receipt.ts'
 import { SEALED_CHANGE_FIELD, type SealedChange } from '../secrets/sealed-value.ts'
-import { checkArgument } from '../system/options.ts'
+import { checkArgument } from '../system/options/options.ts'
 
 /** A new secret. */
 export interface NewSecret {

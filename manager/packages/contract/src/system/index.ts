@@ -1,3 +1,16 @@
+export { keepDebuggerShut } from './debugger.ts'
+export {
+  certificateSerialOf,
+  loadCredentials,
+  loadRecoveryKey,
+  saveCredentials,
+  saveRecoveryKey,
+} from './files/credentials.ts'
+export { prepareDataDirectory, translateFileSystemError } from './files/data-directory.ts'
+export { readPrivateFile, syncDirectory, writePrivateFile } from './files/own-file.ts'
+export { formatPrivateKey, parsePrivateKeyFile } from './files/private-key.ts'
+export { checkJsonText, decodeText, decodeTextFile, extractCredential } from './files/typed-text.ts'
+export { isFingerprint, keyFingerprint } from './key-fingerprint.ts'
 export {
   type Address,
   formatAddress,
@@ -5,27 +18,16 @@ export {
   parseAddress,
   parseHostAndPort,
   parseManagerUrl,
-} from './address.ts'
-export { copyOpenOptions } from './copy-options.ts'
-export {
-  certificateSerialOf,
-  loadCredentials,
-  loadRecoveryKey,
-  saveCredentials,
-  saveRecoveryKey,
-} from './credentials.ts'
-export { prepareDataDirectory, translateFileSystemError } from './data-directory.ts'
-export { keepDebuggerShut } from './debugger.ts'
-export { formatDuration, parseDuration } from './duration.ts'
-export { isFingerprint, keyFingerprint } from './key-fingerprint.ts'
+} from './options/address.ts'
+export { copyOpenOptions } from './options/copy-options.ts'
+export { formatDuration, parseDuration } from './options/duration.ts'
 export {
   checkArgument,
   hasExpectedType,
   refuseUndefinedOptions,
   validateOptions,
-} from './options.ts'
-export { readPrivateFile, syncDirectory, writePrivateFile } from './own-file.ts'
-export { formatPrivateKey, parsePrivateKeyFile } from './private-key.ts'
+} from './options/options.ts'
+export { describeInvalidTunnelHeader, parseTunnelOptions } from './options/tunnel-options.ts'
 export { openWithRuntimeChecks } from './runtime.ts'
 export { createSharedAbortController } from './shared-abort.ts'
 export { operatorSocketPath, workerSocketPath } from './socket-paths.ts'
@@ -37,7 +39,5 @@ export {
   printAndFlush,
   toTerminalSafeJson,
 } from './terminal-escaping.ts'
-export { describeInvalidTunnelHeader, parseTunnelOptions } from './tunnel-options.ts'
-export { checkJsonText, decodeText, decodeTextFile, extractCredential } from './typed-text.ts'
 export { lockDataDirectory } from './volumes/take-directory.ts'
 export { warnOnce } from './warn-once.ts'

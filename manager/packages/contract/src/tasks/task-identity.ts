@@ -1,5 +1,5 @@
 import { ClusterError } from '../errors.ts'
-import { hasExpectedType } from '../system/options.ts'
+import { hasExpectedType } from '../system/options/options.ts'
 
 /**
  * The files by which a task proves its identity, `spiffe://DOMAIN/zone/ZONE/service/SERVICE`. On a node without a zone,

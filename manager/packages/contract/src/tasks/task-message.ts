@@ -1,4 +1,4 @@
-import { formatDuration } from '../system/duration.ts'
+import { formatDuration } from '../system/options/duration.ts'
 
 /** The status message of a task whose worker is stopping. That worker accepts no new tasks. */
 export const WORKER_STOPPING_MESSAGE = 'the worker stops'

@@ -6,7 +6,7 @@ import {
   validateOptions,
 } from '@leastwise/contract'
 import { MAX_OPERATOR_NAME_LENGTH } from '@leastwise/membership/operator/operators.ts'
-import { type Caller, showParts } from '../operations/caller-check.ts'
+import { type Caller, showParts } from '../operations/calls/caller-check.ts'
 import { limitCaller } from '../operations/rights/limit-caller.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { parseRights } from '../state/parts/identity/rights.ts'

@@ -3,7 +3,7 @@ import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import { listRecoveryClaims, recoveryClaimOf } from '@leastwise/membership/recovery/recoveries.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { buildSuspensionMarks, suspensionTimeOf } from '../state/restore-marks.ts'
+import { buildSuspensionMarks, suspensionTimeOf } from '../state/restores/restore-marks.ts'
 
 // The log stores each reason as a recovery claim, so that each check of such claims refuses the node.
 // Only this file knows how the time of the claim tells the reasons apart:

@@ -4,7 +4,7 @@ import { membership as life } from '@leastwise/membership/membership/membership.
 import { changedNodes, listNodes, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import type { PresenceTracker } from '../state/presence-tracker.ts'
+import type { PresenceTracker } from '../state/nodes/presence-tracker.ts'
 import { wordedError } from '../state/wording/error-wording.ts'
 import { aboutAllZones } from '../state/wording/wording.ts'
 

@@ -1,5 +1,5 @@
 import { changedNodes, type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
-import type { PresenceTracker } from '../state/presence-tracker.ts'
+import type { PresenceTracker } from '../state/nodes/presence-tracker.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { watchMembers } from './watch-members.ts'
 

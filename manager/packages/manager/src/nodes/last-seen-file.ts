@@ -4,7 +4,7 @@ import { errorCodeOf } from '@leastwise/contract'
 import { nodeCipherSuite } from '@leastwise/raftlog/node/cipher-suite.ts'
 import { createContentSalt } from '../keys/content-salt.ts'
 import { decodePlainData, encodePlainData, readTypedFields } from '../state/log/plain-data.ts'
-import type { LastNodeContact } from '../state/presence-tracker.ts'
+import type { LastNodeContact } from '../state/nodes/presence-tracker.ts'
 
 // The file is the plain data `[LABEL, boxes]`. Each box is `{ salt, body, tag }`: the host name and time of last
 // contact of every node, encrypted with AES-256-GCM. The AES key is derived by HKDF-SHA256 from the manager's node key

@@ -18,7 +18,7 @@ import {
   listNumberedAuditRecords,
   newestAuditNumberOf,
 } from '../state/parts/audit-trail.ts'
-import type { Caller } from './caller-check.ts'
+import type { Caller } from './calls/caller-check.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 import { foldName } from './rights/fold-name.ts'

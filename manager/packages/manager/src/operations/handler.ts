@@ -5,7 +5,7 @@ import type {
   OperationHandlerInput,
   StreamedAnswer,
 } from '@leastwise/contract'
-import type { Caller } from './caller-check.ts'
+import type { Caller } from './calls/caller-check.ts'
 
 /** The implementation of one operation. The input is validated before the handler runs. */
 export interface OperationHandler {

@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
+import { isSealedSecret } from '../state/parts/secrets/sealed-secrets.ts'
 
 /**
  * Refuses a plain change of a sealed secret, and a sealed change of a plain secret. A manager cannot verify the

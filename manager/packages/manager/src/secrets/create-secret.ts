@@ -13,8 +13,8 @@ import { checkReach, type Reach, reachOf } from '@leastwise/secrets/catalogue/re
 import { createId } from '@leastwise/tokens/id.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
-import { secretHasValue } from '../state/secret-queries.ts'
+import { isSealedSecret } from '../state/parts/secrets/sealed-secrets.ts'
+import { secretHasValue } from '../state/secrets/secret-queries.ts'
 import type { ExternalSources } from './sources/external-sources.ts'
 import { buildSourceLabels, toExternalSecret } from './sources/sourced-secrets.ts'
 

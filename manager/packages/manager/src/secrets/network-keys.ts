@@ -1,8 +1,8 @@
 import { systemRandom } from '@leastwise/base/node/crypto.ts'
 import type { Job } from '@leastwise/contract'
 import type { ManagerComponents } from '../ports/components.ts'
-import { minNetworkKeyNumberOf } from '../state/last-restore.ts'
 import { isKeyRotationDue, NETWORK_KEY_BYTES } from '../state/parts/network-ring.ts'
+import { minNetworkKeyNumberOf } from '../state/restores/last-restore.ts'
 
 const CHECK_INTERVAL_MS = 60_000
 

@@ -13,11 +13,11 @@ import {
   secretVersions,
 } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
-import { type HeldVersion, heldSecretStateOf, type Refusal } from '../state/parts/holdings.ts'
-import { heldSecretKey } from '../state/parts/receipt-book.ts'
-import { findSecretUses } from '../state/parts/secret-uses.ts'
-import { findTask } from '../state/parts/task-list.ts'
+import { activeNodeReadersOf } from '../state/parts/secrets/grant-book.ts'
+import { type HeldVersion, heldSecretStateOf, type Refusal } from '../state/parts/secrets/holdings.ts'
+import { heldSecretKey } from '../state/parts/secrets/receipt-book.ts'
+import { findSecretUses } from '../state/parts/secrets/secret-uses.ts'
+import { findTask } from '../state/parts/tasks/task-list.ts'
 
 interface SecretConsumer {
   /** The task's id, or the node's id if the node reads the secret without a task. */

@@ -1,7 +1,12 @@
 import type { ServiceCopy } from '../planner/plan-types.ts'
 import { decideCluster } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { findService, findServiceCopy, listServiceCopies, type ServiceRecord } from '../state/parts/service-list.ts'
+import {
+  findService,
+  findServiceCopy,
+  listServiceCopies,
+  type ServiceRecord,
+} from '../state/parts/tasks/service-list.ts'
 import { buildTaskCreationCommands } from '../tasks/creation-commands.ts'
 import { buildServiceStepCommands, describeTaskEnd, toSetCopyCommand } from './copy-commands.ts'
 import { buildSecretRestartCommand, needsRestartForSecrets } from './define-service.ts'

@@ -3,9 +3,9 @@ import { changedNodes, nodeOf } from '@leastwise/membership/membership/membershi
 import { inspectSecret } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { listServicesUsingSecret } from '../state/parts/service-list.ts'
-import { findTask, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
-import { changedSecrets } from '../state/secret-queries.ts'
+import { listServicesUsingSecret } from '../state/parts/tasks/service-list.ts'
+import { findTask, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/tasks/task-list.ts'
+import { changedSecrets } from '../state/secrets/secret-queries.ts'
 import type { NodeConnectionTimes } from './connection-times.ts'
 import { listMemberIds } from './service-nodes.ts'
 

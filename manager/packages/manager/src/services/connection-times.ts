@@ -1,5 +1,5 @@
 import type { SteadyClock } from '@leastwise/contract'
-import type { PresenceTracker } from '../state/presence-tracker.ts'
+import type { PresenceTracker } from '../state/nodes/presence-tracker.ts'
 
 /** Measures how long each node has been connected or disconnected. A change of the system clock has no effect. */
 export interface NodeConnectionTimes {

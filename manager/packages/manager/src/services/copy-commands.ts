@@ -1,7 +1,7 @@
 import type { ServiceCopy, ServiceStep } from '../planner/plan-types.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { findServiceCopy, type ServiceCopyRecord, type ServiceRecord } from '../state/parts/service-list.ts'
-import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
+import { findServiceCopy, type ServiceCopyRecord, type ServiceRecord } from '../state/parts/tasks/service-list.ts'
+import { findTask, type TaskRecord } from '../state/parts/tasks/task-list.ts'
 import { buildEndUpdateCommands, toStopUpdateCommand } from './service-versions.ts'
 
 /**

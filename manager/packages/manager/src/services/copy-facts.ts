@@ -1,9 +1,9 @@
 import type { CopyFacts } from '@leastwise/contract'
 import type { ServiceCopy } from '../planner/plan-types.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import type { ServiceRecord } from '../state/parts/service-list.ts'
-import type { TaskRecord } from '../state/parts/task-list.ts'
-import { findVolumeDetails } from '../state/parts/volumes.ts'
+import type { ServiceRecord } from '../state/parts/tasks/service-list.ts'
+import type { TaskRecord } from '../state/parts/tasks/task-list.ts'
+import { findVolumeDetails } from '../state/parts/tasks/volumes.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import { isSameTaskTemplate } from './service-versions.ts'
 

@@ -2,14 +2,14 @@ import { valuesOfMap } from '@leastwise/base'
 import type { Condition } from '@leastwise/contract'
 import type { ServicePlan, ServiceStep } from '../planner/plan-types.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { lastRestoreTimeOf } from '../state/last-restore.ts'
 import {
   findService,
   findServiceCopy,
   type ServiceCopyRecord,
   type ServiceRecord,
-} from '../state/parts/service-list.ts'
-import { findTask, hasTaskEnded, type TaskRecord } from '../state/parts/task-list.ts'
+} from '../state/parts/tasks/service-list.ts'
+import { findTask, hasTaskEnded, type TaskRecord } from '../state/parts/tasks/task-list.ts'
+import { lastRestoreTimeOf } from '../state/restores/last-restore.ts'
 import { formatWording, mention, say, verbatim, type Wording, withWording } from '../state/wording/wording.ts'
 
 /**

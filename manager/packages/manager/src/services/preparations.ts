@@ -9,8 +9,8 @@ import {
   type ServiceCopyRecord,
   type ServiceRecord,
   type ServiceTaskTemplate,
-} from '../state/parts/service-list.ts'
-import { findTask, hasTaskEnded, type TaskRecord } from '../state/parts/task-list.ts'
+} from '../state/parts/tasks/service-list.ts'
+import { findTask, hasTaskEnded, type TaskRecord } from '../state/parts/tasks/task-list.ts'
 import { buildTaskRemovalCommands, toSetCopyCommand } from './copy-commands.ts'
 import { toSetServiceCommand } from './service-versions.ts'
 

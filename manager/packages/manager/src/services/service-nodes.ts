@@ -10,8 +10,8 @@ import {
   revisionsOf,
   type ServiceRecord,
   type ServiceTaskTemplate,
-} from '../state/parts/service-list.ts'
-import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
+} from '../state/parts/tasks/service-list.ts'
+import { countActiveTasksOnNode } from '../state/parts/tasks/task-list.ts'
 import {
   canNodeRunTask,
   findPlacementObstacle,

@@ -1,7 +1,7 @@
 import { type Backoff, createBackoff, createNotifier, type Notifier } from '@leastwise/base'
 import type { Condition, Job, SteadyClock } from '@leastwise/contract'
 import type { ManagerComponents } from '../ports/components.ts'
-import { findService, type ServiceRecord } from '../state/parts/service-list.ts'
+import { findService, type ServiceRecord } from '../state/parts/tasks/service-list.ts'
 import { wordingOfError } from '../state/wording/error-wording.ts'
 import type { Wording } from '../state/wording/wording.ts'
 import { advanceService } from './advance-service.ts'

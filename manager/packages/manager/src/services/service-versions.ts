@@ -10,8 +10,8 @@ import {
   type ServiceSettings,
   type ServiceTaskTemplate,
   type ServiceVersion,
-} from '../state/parts/service-list.ts'
-import { findTask } from '../state/parts/task-list.ts'
+} from '../state/parts/tasks/service-list.ts'
+import { findTask } from '../state/parts/tasks/task-list.ts'
 import { hasNewerCopy } from './newer-copies.ts'
 
 export function pickServiceSettings({

@@ -10,8 +10,8 @@ import {
   revisionsOf,
   type ServiceCopyRecord,
   type ServiceRecord,
-} from '../state/parts/service-list.ts'
-import { listVolumeNodeIds } from '../state/parts/volumes.ts'
+} from '../state/parts/tasks/service-list.ts'
+import { listVolumeNodeIds } from '../state/parts/tasks/volumes.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import { buildUseVolumeCommands, isVolumeLost } from './volume-details.ts'
 

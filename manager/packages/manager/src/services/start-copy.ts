@@ -12,8 +12,8 @@ import {
   listServiceCopies,
   revisionsOf,
   type ServiceRecord,
-} from '../state/parts/service-list.ts'
-import type { TaskRecord } from '../state/parts/task-list.ts'
+} from '../state/parts/tasks/service-list.ts'
+import type { TaskRecord } from '../state/parts/tasks/task-list.ts'
 import { buildTaskCreationCommands } from '../tasks/creation-commands.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import type { ParsedTask } from '../tasks/parse-task.ts'

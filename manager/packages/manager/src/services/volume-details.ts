@@ -3,8 +3,8 @@ import { volumeIdsOf } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ServiceCopy } from '../planner/plan-types.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { listServiceCopies, type ServiceRecord, type ServiceRevision } from '../state/parts/service-list.ts'
-import { findVolumeDetails, listVolumeNodeIds, type VolumeDetails } from '../state/parts/volumes.ts'
+import { listServiceCopies, type ServiceRecord, type ServiceRevision } from '../state/parts/tasks/service-list.ts'
+import { findVolumeDetails, listVolumeNodeIds, type VolumeDetails } from '../state/parts/tasks/volumes.ts'
 import { hasRequiredLabels, type NodePresenceLookup } from '../tasks/node-fit.ts'
 
 type Place = Pick<ServiceCopy, 'nodeId' | 'slot'>

@@ -8,9 +8,9 @@ import {
   unlockManager,
 } from '@leastwise/contract'
 import { VERSION } from '@leastwise/contract/version'
-import { createDispatcher, type FindResponder } from '../operations/dispatch.ts'
+import { createDispatcher, type FindResponder } from '../operations/calls/dispatch.ts'
 import { defineHandler } from '../operations/handler.ts'
-import { toStatusAnswer } from '../operations/health-operations.ts'
+import { toStatusAnswer } from '../operations/health/health-operations.ts'
 import type { ServingManager } from './serving.ts'
 
 /** A manager that may be locked, or still starting. */

@@ -1,11 +1,11 @@
 import type { Clock } from '@leastwise/base'
 import type { Address, EventStream, ManagerAnnouncement } from '@leastwise/contract'
 import type { ServiceTls } from '@leastwise/peer'
-import type { OperationDispatcher } from '../operations/dispatch.ts'
-import type { RecordCall } from '../operations/record-calls.ts'
+import type { OperationDispatcher } from '../operations/calls/dispatch.ts'
+import type { RecordCall } from '../operations/calls/record-calls.ts'
 import type { ManagerHttp } from '../server/manager-http.ts'
-import type { ManagerTls } from '../server/manager-tls.ts'
 import type { NodeListener } from '../server/node-listener.ts'
+import type { ManagerTls } from '../server/peers/manager-tls.ts'
 import type { ClusterStore } from '../state/store.ts'
 
 /** A manager that is unlocked and serves its cluster. */

@@ -3,7 +3,7 @@ import type { AnnounceManagerEvent, ManagerAnnouncement } from '@leastwise/contr
 import { isEvicted, listEvictions, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import type { StateChange } from './log/log-store.ts'
-import { hasTaskEnded, type TaskRecord } from './parts/task-list.ts'
+import { hasTaskEnded, type TaskRecord } from './parts/tasks/task-list.ts'
 import type { ClusterStore } from './store.ts'
 
 type ClusterChange = StateChange<ClusterState, ClusterEvent>

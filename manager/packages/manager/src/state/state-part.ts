@@ -1,6 +1,6 @@
 import type { Decider } from '@leastwise/base'
-import type { IncidentResponses } from './incident.ts'
-import type { ReaderDeclaration } from './reach.ts'
+import type { IncidentResponses } from './incidents/incident.ts'
+import type { ReaderDeclaration } from './secrets/reach.ts'
 
 /** Describes one kind of event. */
 export type EventKind<Event> =

@@ -4,7 +4,7 @@ import { changedNodes, listNodes } from '@leastwise/membership/membership/member
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
-import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
+import { countActiveTasksOnNode } from '../state/parts/tasks/task-list.ts'
 import { wordedError } from '../state/wording/error-wording.ts'
 import { aboutAllZones, mention, say, verbatim, type Wording } from '../state/wording/wording.ts'
 import {

@@ -1,9 +1,9 @@
 import { findSecret } from '../secrets/find-secret.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { resolveSkippedVersion } from '../state/last-restore.ts'
-import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
-import type { TaskRecord } from '../state/parts/task-list.ts'
+import { isSealedSecret } from '../state/parts/secrets/sealed-secrets.ts'
+import type { TaskRecord } from '../state/parts/tasks/task-list.ts'
+import { resolveSkippedVersion } from '../state/restores/last-restore.ts'
 import { resolveTaskIdentityNames } from './identities/task-names.ts'
 import type { ParsedTask } from './parse-task.ts'
 

@@ -1,7 +1,7 @@
 import { valuesOfMap } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
 import { MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
-import { findTask, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
+import { findTask, type TaskList, type TaskRecord } from '../state/parts/tasks/task-list.ts'
 
 /**
  * Finds a task by its id or by a prefix of its id.

@@ -15,8 +15,8 @@ import { filesOf } from '@leastwise/contract/secrets/templates/template.ts'
 import { checkFiles } from '@leastwise/secrets/delivery/delivery-plan.ts'
 import { DEFAULT_FILE_MODE } from '@leastwise/secrets/reference.ts'
 import { type ExternalSecretReference, parseExternalSecretReference } from '../secrets/sources/sourced-reference.ts'
-import { checkTaskDefinition, type TaskDefinition } from '../state/parts/decide-tasks.ts'
-import type { TaskRecord } from '../state/parts/task-list.ts'
+import { checkTaskDefinition, type TaskDefinition } from '../state/parts/tasks/decide-tasks.ts'
+import type { TaskRecord } from '../state/parts/tasks/task-list.ts'
 
 /** A validated task that has no id and no node yet. The object is plain data. */
 export interface ParsedTask extends TaskDefinition, Pick<TaskRecord, 'service'> {

@@ -1,7 +1,12 @@
 import { createHash } from 'node:crypto'
 import { ClusterError, parseNodeLabels, type TaskRequest } from '@leastwise/contract'
-import { taskKeyInUseError } from '../state/parts/decide-tasks.ts'
-import { findTaskByKey, type TaskIdempotencyKey, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
+import { taskKeyInUseError } from '../state/parts/tasks/decide-tasks.ts'
+import {
+  findTaskByKey,
+  type TaskIdempotencyKey,
+  type TaskList,
+  type TaskRecord,
+} from '../state/parts/tasks/task-list.ts'
 import type { ParsedTask } from './parse-task.ts'
 
 // Limit: `key` of a task. Allowed: 256 characters. Beyond it: `TASK_INVALID`.

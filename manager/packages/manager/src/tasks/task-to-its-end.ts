@@ -6,7 +6,7 @@ import {
   type TaskProgress,
   type TaskWithNodeState,
 } from '@leastwise/contract'
-import { hasTaskEnded, hasTaskStarted, type TaskRecord } from '../state/parts/task-list.ts'
+import { hasTaskEnded, hasTaskStarted, type TaskRecord } from '../state/parts/tasks/task-list.ts'
 import {
   followOutputUntilTaskEnds,
   splitOutputIntoLines,

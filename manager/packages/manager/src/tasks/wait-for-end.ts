@@ -1,6 +1,6 @@
 import { type Clock, createDeadline, joinSignals } from '@leastwise/base'
 import { ClusterError, DEFAULT_STOP_GRACE_MS, type TaskWithNodeState } from '@leastwise/contract'
-import { findTask, hasTaskEnded, isStoppingForWorkerShutdown, type TaskRecord } from '../state/parts/task-list.ts'
+import { findTask, hasTaskEnded, isStoppingForWorkerShutdown, type TaskRecord } from '../state/parts/tasks/task-list.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { watchTask } from './watch-task.ts'
 

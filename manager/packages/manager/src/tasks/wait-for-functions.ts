@@ -1,7 +1,7 @@
 import { type Clock, createDeadline } from '@leastwise/base'
 import { membership as life } from '@leastwise/membership/membership/membership.ts'
 import { changedNodes } from '@leastwise/membership/membership/membership-state.ts'
-import type { PresenceTracker } from '../state/presence-tracker.ts'
+import type { PresenceTracker } from '../state/nodes/presence-tracker.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { hasNoHandlersYet, type NodePresenceLookup } from './node-fit.ts'
 

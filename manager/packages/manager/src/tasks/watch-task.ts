@@ -1,7 +1,7 @@
 import { diffMaps } from '@leastwise/base'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { followUntilAborted } from '../state/follow-until.ts'
-import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
+import { findTask, type TaskRecord } from '../state/parts/tasks/task-list.ts'
 import type { ClusterStore } from '../state/store.ts'
 
 const findChangedTaskIds = ({ tasks: before }: ClusterState, { tasks: after }: ClusterState): readonly string[] =>

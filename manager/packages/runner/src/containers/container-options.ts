@@ -2,7 +2,7 @@ import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import type { ContainerOptions } from '@leastwise/agent'
 import { ClusterError, validateOptions } from '@leastwise/contract'
-import { parseVolumes, type ServiceVolume } from './container-volumes.ts'
+import { parseVolumes, type ServiceVolume } from './volumes/container-volumes.ts'
 
 /** A host port that is forwarded to the containers of one service. */
 export interface PublishedPort {

@@ -2,15 +2,15 @@ import { type ContainerOptions, type DeliveryMount, type EngineReporter, type Re
 import { awaitUnlessAborted, type Clock, createDeadline } from '@leastwise/base'
 import { type AnnounceNodeEvent, createSharedAbortController } from '@leastwise/contract'
 import { parseImage } from '@leastwise/trust'
-import { ENGINE_WAIT_MS, type IfEngineIsAway, listAtStart, listWhenEngineAnswers } from './await-engine.ts'
+import { guardAgainstLeftovers } from './cleanup/leftover-containers.ts'
+import { createContainerRemover, createOwnerLabels, listWorkerContainers } from './cleanup/remove-containers.ts'
 import { openContainerFileMounts } from './container-files.ts'
 import { parseContainerOptions } from './container-options.ts'
 import { createContainerPreparer, type PrepareContainerTask } from './container-preparer.ts'
-import { createEngineApi, engineUnreachableError } from './engine-api.ts'
-import { watchEngine } from './engine-watch.ts'
-import { guardAgainstLeftovers } from './leftover-containers.ts'
-import { checkRegistryLogins, findRegistryLogin } from './registry-logins.ts'
-import { createContainerRemover, createOwnerLabels, listWorkerContainers } from './remove-containers.ts'
+import { ENGINE_WAIT_MS, type IfEngineIsAway, listAtStart, listWhenEngineAnswers } from './engine/await-engine.ts'
+import { createEngineApi, engineUnreachableError } from './engine/engine-api.ts'
+import { watchEngine } from './engine/engine-watch.ts'
+import { checkRegistryLogins, findRegistryLogin } from './images/registry-logins.ts'
 
 /** Runs the containers of one node. */
 export interface ContainerRuntime {

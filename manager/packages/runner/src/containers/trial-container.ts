@@ -1,6 +1,6 @@
+import type { ContainerRemover } from './cleanup/remove-containers.ts'
 import { type ContainerOwner, containerNameOf, labelsOf } from './container-config.ts'
-import { type EngineApi, engineRefusedError, isSuccessStatus, START_TIMEOUT_MS } from './engine-api.ts'
-import type { ContainerRemover } from './remove-containers.ts'
+import { type EngineApi, engineRefusedError, isSuccessStatus, START_TIMEOUT_MS } from './engine/engine-api.ts'
 
 /** A container that does no work. It is removed when it is disposed. */
 export interface TrialContainer extends AsyncDisposable {

@@ -3,9 +3,9 @@ import { describe, expect, it, vi } from 'vitest'
 import { testNodeId } from '../../../../../test/support/test-authority.ts'
 import { buildPinCommands, findPinnedKey, pinKey } from '../../../../packages/manager/src/ca/issuing/pinned-key.ts'
 import { toWaitingRequest } from '../../../../packages/manager/src/nodes/restore/waiting-nodes.ts'
-import { createWaitingHandlers } from '../../../../packages/manager/src/operations/waiting-operations.ts'
+import { createWaitingHandlers } from '../../../../packages/manager/src/operations/nodes/waiting-operations.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/manager/src/state/cluster-state.ts'
-import { createPresenceTracker } from '../../../../packages/manager/src/state/presence-tracker.ts'
+import { createPresenceTracker } from '../../../../packages/manager/src/state/nodes/presence-tracker.ts'
 import { apply, createLogScene, DAY_MS, NOW } from './log-scene.ts'
 
 const { ca, other, state: founded } = await createLogScene()

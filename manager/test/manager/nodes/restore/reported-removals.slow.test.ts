@@ -27,13 +27,17 @@ import type {
   ClusterEvent,
   ClusterState,
 } from '../../../../packages/manager/src/state/cluster-state.ts'
-import { lostCertificatesEndOf } from '../../../../packages/manager/src/state/eviction-commands.ts'
-import { planRestore } from '../../../../packages/manager/src/state/incident-plans.ts'
-import { evictionSequenceAfterRestore } from '../../../../packages/manager/src/state/last-restore.ts'
-import { decodeMark, encodeMark } from '../../../../packages/manager/src/state/mark-codec.ts'
-import { createPresenceTracker } from '../../../../packages/manager/src/state/presence-tracker.ts'
-import { buildReportMarks, suspensionTimeOf } from '../../../../packages/manager/src/state/restore-marks.ts'
-import { buildMarkCommands, listMarks, markTimeOf } from '../../../../packages/manager/src/state/stored-marks.ts'
+import { planRestore } from '../../../../packages/manager/src/state/incidents/incident-plans.ts'
+import { lostCertificatesEndOf } from '../../../../packages/manager/src/state/nodes/eviction-commands.ts'
+import { createPresenceTracker } from '../../../../packages/manager/src/state/nodes/presence-tracker.ts'
+import { evictionSequenceAfterRestore } from '../../../../packages/manager/src/state/restores/last-restore.ts'
+import { decodeMark, encodeMark } from '../../../../packages/manager/src/state/restores/mark-codec.ts'
+import { buildReportMarks, suspensionTimeOf } from '../../../../packages/manager/src/state/restores/restore-marks.ts'
+import {
+  buildMarkCommands,
+  listMarks,
+  markTimeOf,
+} from '../../../../packages/manager/src/state/restores/stored-marks.ts'
 import { MAX_STORED_BYTES } from '../../../../packages/manager/src/state/stored-size.ts'
 import { apply, createLogScene, DAY_MS, evictCertificate, evictMember, NOW } from './log-scene.ts'
 

@@ -32,7 +32,7 @@ import { tempDir } from '../../../../../test/support/temp-dir.ts'
 import { testCluster } from '../../../../../test/support/test-authority.ts'
 import { until } from '../../../../../test/support/until.ts'
 import type { ManagerLink } from '../../../../packages/swarm/src/node/client/manager-link.ts'
-import { recoverIdentity } from '../../../../packages/swarm/src/node/client/recover.ts'
+import { recoverIdentity } from '../../../../packages/swarm/src/node/client/recovery/recover.ts'
 
 const DAY_MS = 86_400_000
 const { signal } = new AbortController()

@@ -19,7 +19,7 @@ import {
   toWaitingRequest,
 } from '../../../../packages/manager/src/nodes/restore/waiting-nodes.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/manager/src/state/cluster-state.ts'
-import { createPresenceTracker } from '../../../../packages/manager/src/state/presence-tracker.ts'
+import { createPresenceTracker } from '../../../../packages/manager/src/state/nodes/presence-tracker.ts'
 import { openStore } from '../../../../packages/manager/src/state/store.ts'
 import { apply, createLogScene, DAY_MS, evictCertificate, evictInList, evictMember, NOW } from './log-scene.ts'
 

@@ -15,8 +15,7 @@ import {
   evolveCluster,
   snapshotEventsOf,
 } from '../../../../packages/manager/src/state/cluster-decider.ts'
-import { decodeEvents } from '../../../../packages/manager/src/state/event-kinds.ts'
-import { followCredentials } from '../../../../packages/manager/src/state/follow-credentials.ts'
+import { decodeEvents } from '../../../../packages/manager/src/state/events/event-kinds.ts'
 import { listAuditRecords } from '../../../../packages/manager/src/state/parts/audit-trail.ts'
 import { rightsOfRule } from '../../../../packages/manager/src/state/parts/identity/join-rules.ts'
 import {
@@ -24,8 +23,9 @@ import {
   isNodeOfZoneOperator,
 } from '../../../../packages/manager/src/state/parts/identity/makers.ts'
 import { rightsOf } from '../../../../packages/manager/src/state/parts/identity/rights.ts'
-import { findTask } from '../../../../packages/manager/src/state/parts/task-list.ts'
-import { ownsGrant, ownsService, ownsTask } from '../../../../packages/manager/src/state/zone-contents.ts'
+import { findTask } from '../../../../packages/manager/src/state/parts/tasks/task-list.ts'
+import { followCredentials } from '../../../../packages/manager/src/state/rights/follow-credentials.ts'
+import { ownsGrant, ownsService, ownsTask } from '../../../../packages/manager/src/state/rights/zone-contents.ts'
 
 const file = new URL('../../../vectors/cluster/operator-rights.json', import.meta.url)
 const events = decodeEvents(Buffer.from((JSON.parse(readFileSync(file, 'utf8')) as { entry: string }).entry))

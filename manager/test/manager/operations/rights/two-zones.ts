@@ -8,7 +8,7 @@ import type {
   StatePartCommand,
   StatePartName,
 } from '../../../../packages/manager/src/state/cluster-state.ts'
-import type { TaskRecord } from '../../../../packages/manager/src/state/parts/task-list.ts'
+import type { TaskRecord } from '../../../../packages/manager/src/state/parts/tasks/task-list.ts'
 import { nodeId } from '../../../cluster/support/cluster-support.ts'
 
 // A state with the zones `own` and `other`. Each item has the name of its zone, or a name that says how it differs.

@@ -89,8 +89,8 @@ describe('the texts for a caller with ownZoneOnly', () => {
     // Each of these is about the request, its own item, or a manager. For any other item, use `wordedError`.
     expect([...new Set(found)].sort()).toMatchInlineSnapshot(`
       [
-        "operations/identity-operations.ts commonName",
         "operations/lists.ts name",
+        "operations/tasks/identity-operations.ts commonName",
         "secrets/change-grants.ts services.join(' or ')",
         "secrets/change-grants.ts zone",
         "secrets/change-grants.ts zones.join(' or ')",

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ownsTask } from '../../../../packages/manager/src/state/zone-contents.ts'
+import { ownsTask } from '../../../../packages/manager/src/state/rights/zone-contents.ts'
 import { NODES, twoZones } from './two-zones.ts'
 
 it("a task on a zone's worker does not belong to that zone if its service belongs to another one", () => {

@@ -3,7 +3,7 @@ import type { PendingKey } from 'leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { testCluster } from '../../../../../test/support/test-authority.ts'
 import { validateReceivedTrustBundle } from '../../../../packages/swarm/src/client/validate-issued.ts'
-import { createPendingKeyStore } from '../../../../packages/swarm/src/node/client/pending-key-store.ts'
+import { createPendingKeyStore } from '../../../../packages/swarm/src/node/client/renewal/pending-key-store.ts'
 import { credentialsOf } from '../../../support/swarm-server.ts'
 
 const HOUR_MS = 3_600_000

@@ -3,7 +3,7 @@ import { systemClock, systemRandom } from 'leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
 import { testCluster, testNodeId } from '../../../../../test/support/test-authority.ts'
 import { recoveryService } from '../../../../packages/swarm/src/manager/recovery.ts'
-import { recoverIdentity } from '../../../../packages/swarm/src/node/client/recover.ts'
+import { recoverIdentity } from '../../../../packages/swarm/src/node/client/recovery/recover.ts'
 import { MAX_CSR_BYTES } from '../../../../packages/swarm/src/wire/limits.ts'
 
 const cluster = await testCluster()

@@ -5,7 +5,7 @@ import { systemClock, systemRandom } from 'leastwise/identity/node'
 import { createSessionRegistry } from 'leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { requires } from '../../../../../test/support/probes.ts'
-import { fetchTrustBundle } from '../../../../packages/swarm/src/node/client/trust-bundle.ts'
+import { fetchTrustBundle } from '../../../../packages/swarm/src/node/client/joining/trust-bundle.ts'
 import { rawCall, rawHttp2 } from '../../../support/swarm-raw.ts'
 import { startManager, tokenFor } from '../../../support/swarm-server.ts'
 

@@ -13,8 +13,8 @@ import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ManagerIssuer } from '../../ports/issuing.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { requestRenewalOfIssuedCertificates, withdrawIntermediates } from '../../state/nodes/withdraw-intermediates.ts'
 import { allowsSpiffeIdsOf } from '../../state/parts/trust-domain.ts'
-import { requestRenewalOfIssuedCertificates, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
 import {
   decodeIssuer,
   encodeIssuer,

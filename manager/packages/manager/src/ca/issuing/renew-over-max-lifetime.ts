@@ -6,7 +6,7 @@ import { isOverlong, nextToShorten } from '@leastwise/membership/renewal/overlon
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import type { PresenceTracker } from '../../state/presence-tracker.ts'
+import type { PresenceTracker } from '../../state/nodes/presence-tracker.ts'
 
 export interface LifetimeShorteningOptions extends Pick<ManagerComponents, 'announce' | 'nodeId' | 'now' | 'store'> {
   readonly presence: Pick<PresenceTracker, 'get'>

@@ -4,7 +4,7 @@ import { trustedTime } from '@leastwise/membership/eviction/trusted-time.ts'
 import { MAX_INTERMEDIATE_LIFETIME_MS } from '@leastwise/membership/membership/membership.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { buildExpireKeptGrantsCommands } from '../../state/kept-grants.ts'
+import { buildExpireKeptGrantsCommands } from '../../state/secrets/kept-grants.ts'
 import { buildMarkCleanupCommands } from '../restore/suspension.ts'
 
 /** The interval between two cleanups. Entries expire only at the start of an hour. */

@@ -1,6 +1,6 @@
 import type { SteadyClock } from '@leastwise/contract'
 import type { ManagerComponents } from '../../ports/components.ts'
-import type { PresenceTracker } from '../../state/presence-tracker.ts'
+import type { PresenceTracker } from '../../state/nodes/presence-tracker.ts'
 import { createRollbackDetector, type DetectRollback } from '../detect-rollback.ts'
 import { createEvictionLearner, type LearnEvictions } from './learn-evictions.ts'
 import { type ManagerStarts, watchManagerStarts } from './manager-starts.ts'

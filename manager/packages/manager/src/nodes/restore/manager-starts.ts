@@ -1,6 +1,6 @@
 import { createNotifier, type Notifier, readMonotonic } from '@leastwise/base'
 import type { SteadyClock } from '@leastwise/contract'
-import { LIST_PRECISION_MS } from '../../state/restore-marks.ts'
+import { LIST_PRECISION_MS } from '../../state/restores/restore-marks.ts'
 
 const TICK_MS = 1000
 /** A longer time between two ticks is a pause. */

@@ -1,18 +1,18 @@
 import { evictNode } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { buildEvictionCommands, buildUnknownEvictionCommand } from '../../state/eviction-commands.ts'
+import { buildEvictionCommands, buildUnknownEvictionCommand } from '../../state/nodes/eviction-commands.ts'
+import type { PresenceTracker } from '../../state/nodes/presence-tracker.ts'
+import { REMOVAL_REASONS, withSparedTokens } from '../../state/nodes/removal-kinds.ts'
 import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
-import type { PresenceTracker } from '../../state/presence-tracker.ts'
-import { REMOVAL_REASONS, withSparedTokens } from '../../state/removal-kinds.ts'
 import {
   buildReportMarks,
   dismissalTimeOf,
   LIST_PRECISION_MS,
   reportTimeOf,
   suspensionTimeOf,
-} from '../../state/restore-marks.ts'
-import { listMarks, pruneTimeOf } from '../../state/stored-marks.ts'
+} from '../../state/restores/restore-marks.ts'
+import { listMarks, pruneTimeOf } from '../../state/restores/stored-marks.ts'
 import { buildSuspensionCommands, isSuspended } from '../approval-reason.ts'
 import { isKnownId, isUnremoved, type RemovalReport } from './judge-lists.ts'
 import { buildReusedTokenCommands, withSuspensionRecord } from './suspension.ts'

@@ -4,10 +4,10 @@ import { changedNodes, listNodes, nodeOf } from '@leastwise/membership/membershi
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import { recoveryClaimOf } from '@leastwise/membership/recovery/recoveries.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
+import type { PresenceTracker } from '../../state/nodes/presence-tracker.ts'
 import { type Absence, absenceOf } from '../../state/parts/absences.ts'
 import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
-import { isStoppingForWorkerShutdown, tasksOnNode } from '../../state/parts/task-records.ts'
-import type { PresenceTracker } from '../../state/presence-tracker.ts'
+import { isStoppingForWorkerShutdown, tasksOnNode } from '../../state/parts/tasks/task-records.ts'
 import { isOutageSuspected, wasLostBeforeLastJoin } from './suspect-outage.ts'
 
 /**

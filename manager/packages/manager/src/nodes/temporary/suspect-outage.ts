@@ -1,6 +1,6 @@
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
+import type { PresenceTracker } from '../../state/nodes/presence-tracker.ts'
 import { type Absences, absenceOf } from '../../state/parts/absences.ts'
-import type { PresenceTracker } from '../../state/presence-tracker.ts'
 
 /** Nodes count as disconnected by the same cause if their last contacts are within this time of each other. */
 const SAME_OUTAGE_WINDOW_MS = 30_000

@@ -7,11 +7,11 @@ import type { ManagerComponents } from '../../ports/components.ts'
 import { toExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { StaleSecret } from '../../secrets/sources/staleness.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { lastRestoreTimeOf } from '../../state/last-restore.ts'
-import { activeNodeReadersOf } from '../../state/parts/grant-book.ts'
-import { isSealedSecret } from '../../state/parts/sealed-secrets.ts'
-import { changedSecrets } from '../../state/secret-queries.ts'
-import { nodeStateOf } from '../node-answer.ts'
+import { activeNodeReadersOf } from '../../state/parts/secrets/grant-book.ts'
+import { isSealedSecret } from '../../state/parts/secrets/sealed-secrets.ts'
+import { lastRestoreTimeOf } from '../../state/restores/last-restore.ts'
+import { changedSecrets } from '../../state/secrets/secret-queries.ts'
+import { nodeStateOf } from '../nodes/node-answer.ts'
 
 /** How long a worker may take to connect after it has joined, or after this manager has started. */
 export const CONNECT_GRACE_MS = 10_000

@@ -3,10 +3,10 @@ import { type NodeAnswer, type OverviewAnswer } from '@leastwise/contract'
 import { listNodes } from '@leastwise/membership/membership/membership-state.ts'
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { TASK_STATES } from '../../state/parts/task-list.ts'
-import { nodeStateOf, toNodeAnswer } from '../node-answer.ts'
+import { TASK_STATES } from '../../state/parts/tasks/task-list.ts'
+import { buildRootRotationStatus } from '../keys/root-operations.ts'
+import { nodeStateOf, toNodeAnswer } from '../nodes/node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
-import { buildRootRotationStatus } from '../root-operations.ts'
 import { listLiveWarnings, listStateWarnings } from './warnings.ts'
 
 /** The current overview, with warnings if the log is unreachable or certificates cannot be signed. */

@@ -3,9 +3,9 @@ import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts
 import { listReportedRemovals } from '../../nodes/restore/reported-removals.ts'
 import { listLostValues } from '../../secrets/lost-values.ts'
 import { hasRootRotatedSinceBackup } from '../../state/audit/last-backup.ts'
-import type { HeldValue } from '../../state/fleet-reports.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { restoreWarningEndOf } from '../../state/restore-marks.ts'
+import type { HeldValue } from '../../state/restores/fleet-reports.ts'
+import { restoreWarningEndOf } from '../../state/restores/restore-marks.ts'
 import type { OperationContext } from '../operation-context.ts'
 import { createWarningIfAny } from './create-warning.ts'
 

@@ -4,9 +4,9 @@ import { reachOf } from '@leastwise/secrets/catalogue/reach.ts'
 import type { ExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import { STATE_PART_NAMES, typedStateParts } from '../../state/cluster-decider.ts'
 import type { ClusterState, StatePartName, StatesByPart } from '../../state/cluster-state.ts'
-import { granteesOf } from '../../state/parts/grant-book.ts'
-import { isSealedSecret } from '../../state/parts/sealed-secrets.ts'
-import type { ReachQuestion, SecretWithValue } from '../../state/reach.ts'
+import { granteesOf } from '../../state/parts/secrets/grant-book.ts'
+import { isSealedSecret } from '../../state/parts/secrets/sealed-secrets.ts'
+import type { ReachQuestion, SecretWithValue } from '../../state/secrets/reach.ts'
 import { mention, say, verbatim, type Wording } from '../../state/wording/wording.ts'
 
 /** Those who have the value come before those who could get it. */

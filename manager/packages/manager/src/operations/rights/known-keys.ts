@@ -14,8 +14,8 @@ import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { certificateFingerprint } from '../../ca/issuing/fingerprint.ts'
 import { findAuditRecords } from '../../state/audit/find-records.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
+import { omitsOriginOfRootKey } from '../../state/events/older-data.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { omitsOriginOfRootKey } from '../../state/older-data.ts'
 
 type KnownKeys = NonNullable<OperatorRemoval['keys']>
 

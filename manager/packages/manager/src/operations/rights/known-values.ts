@@ -3,8 +3,8 @@ import { looksLikeSetting } from '@leastwise/contract'
 import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
 import { inspectSecret, secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
-import { validValuesOf } from '../../state/secret-queries.ts'
-import { touchedSecrets } from '../../state/touched-secrets.ts'
+import { validValuesOf } from '../../state/secrets/secret-queries.ts'
+import { touchedSecrets } from '../../state/secrets/touched-secrets.ts'
 
 // A shorter value, such as a port or a user name, occurs in texts by chance.
 // Limit: a value that is masked for an operator with fewer rights. Allowed: at least `MIN_MASKED_CHARS` characters.

@@ -10,7 +10,7 @@ import {
 } from '@leastwise/contract'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { hasAllRights } from '../../state/parts/identity/rights.ts'
-import type { Caller } from '../caller-check.ts'
+import type { Caller } from '../calls/caller-check.ts'
 import { OWN_ZONE_ANSWERS } from './own-zone-answers.ts'
 import { refuseHiddenItems } from './own-zone-requests.ts'
 import { createAnswerFilter } from './show-answers.ts'

@@ -7,7 +7,7 @@ import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { countJoinRuleNodes } from '../../state/parts/identity/join-rules.ts'
 import { isCertificateRevoked, type MakerRecord, makerOf } from '../../state/parts/identity/makers.ts'
 import { jobOf, rightsOf } from '../../state/parts/identity/rights.ts'
-import type { Caller } from '../caller-check.ts'
+import type { Caller } from '../calls/caller-check.ts'
 
 type Credential = OperatorRemoval['credentials'][number]
 

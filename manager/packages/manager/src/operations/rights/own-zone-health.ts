@@ -1,7 +1,7 @@
 import { valuesOfMap } from '@leastwise/base'
 import type { AuditRecord, Condition, ManagerEvent, ManagerStatus, OverviewAnswer, Warning } from '@leastwise/contract'
-import { TASK_STATES } from '../../state/parts/task-list.ts'
-import { ownsTask, type ZoneView } from '../../state/zone-contents.ts'
+import { TASK_STATES } from '../../state/parts/tasks/task-list.ts'
+import { ownsTask, type ZoneView } from '../../state/rights/zone-contents.ts'
 import { each, fields, ofZone, only, type Shape } from './shapes.ts'
 import { sees } from './zone-sight.ts'
 

@@ -5,7 +5,7 @@ import { listOperators, type OperatorRecord } from '@leastwise/membership/operat
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { makerOf } from '../../state/parts/identity/makers.ts'
 import { jobOf, rightsOf } from '../../state/parts/identity/rights.ts'
-import { removeNodesOfRemovedJoinRules } from '../join-rule-operations.ts'
+import { removeNodesOfRemovedJoinRules } from '../nodes/join-rule-operations.ts'
 import type { OperationContext } from '../operation-context.ts'
 import { foldName } from './fold-name.ts'
 import { listKnownKeys } from './known-keys.ts'

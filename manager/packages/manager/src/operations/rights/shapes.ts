@@ -1,5 +1,5 @@
+import type { ZoneView } from '../../state/rights/zone-contents.ts'
 import { findWording } from '../../state/wording/wording.ts'
-import type { ZoneView } from '../../state/zone-contents.ts'
 import { hideOtherZones } from './zone-sight.ts'
 
 /** Returns what a caller with `ownZoneOnly` sees of a value, or undefined if the caller sees none of it. */

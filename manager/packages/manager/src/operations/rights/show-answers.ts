@@ -14,7 +14,7 @@ import {
 import type { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { wordingOfError } from '../../state/wording/error-wording.ts'
-import type { Caller } from '../caller-check.ts'
+import type { Caller } from '../calls/caller-check.ts'
 import { maskAnswer } from './mask-answers.ts'
 import { OWN_ZONE_ANSWERS } from './own-zone-answers.ts'
 import { each, type Shape } from './shapes.ts'

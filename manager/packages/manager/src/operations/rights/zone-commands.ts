@@ -4,9 +4,9 @@ import { inspectSecret } from '@leastwise/secrets/catalogue/catalogue-queries.ts
 import { listTokens } from '@leastwise/tokens/registry/state.ts'
 import { findExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, CommandsByPart, StatePartCommand, StatePartName } from '../../state/cluster-state.ts'
-import { decodeMark } from '../../state/mark-codec.ts'
-import { findService } from '../../state/parts/service-list.ts'
-import { findTask, hasTaskEnded } from '../../state/parts/task-list.ts'
+import { findService } from '../../state/parts/tasks/service-list.ts'
+import { findTask, hasTaskEnded } from '../../state/parts/tasks/task-list.ts'
+import { decodeMark } from '../../state/restores/mark-codec.ts'
 import {
   isLimitedToZone,
   ownsGrant,
@@ -15,7 +15,7 @@ import {
   ownsTask,
   ownsWork,
   type ZoneView,
-} from '../../state/zone-contents.ts'
+} from '../../state/rights/zone-contents.ts'
 
 interface CommitView extends ZoneView {
   /** The ids of the secrets that the commit creates. Each of those commands is checked by itself. */

@@ -13,7 +13,7 @@ import {
 import { findNode } from '../../nodes/find-node.ts'
 import { parseRequestedRestrictions } from '../../secrets/create-secret.ts'
 import { parseExternalSecretReference } from '../../secrets/sources/sourced-reference.ts'
-import { findTaskByKey } from '../../state/parts/task-list.ts'
+import { findTaskByKey } from '../../state/parts/tasks/task-list.ts'
 import {
   findSecretOrNull,
   ownsNode,
@@ -21,7 +21,7 @@ import {
   ownsService,
   ownsTask,
   type ZoneView,
-} from '../../state/zone-contents.ts'
+} from '../../state/rights/zone-contents.ts'
 import { findTaskByPrefix } from '../../tasks/find-task.ts'
 
 /** The fields that the operations for a zone have in common. */

@@ -1,10 +1,10 @@
 import { lookUpEntry } from '@leastwise/base'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { listTokens } from '@leastwise/tokens/registry/state.ts'
-import { findService } from '../../state/parts/service-list.ts'
-import { findTask } from '../../state/parts/task-list.ts'
+import { findService } from '../../state/parts/tasks/service-list.ts'
+import { findTask } from '../../state/parts/tasks/task-list.ts'
+import { ownsNode, ownsSecret, ownsService, ownsTask, type ZoneView } from '../../state/rights/zone-contents.ts'
 import { formatWording, type Mention, type Wording } from '../../state/wording/wording.ts'
-import { ownsNode, ownsSecret, ownsService, ownsTask, type ZoneView } from '../../state/zone-contents.ts'
 
 /** For each kind of item: whether the item with this id or name exists, and belongs to the zone. */
 export const SEES = {

@@ -5,7 +5,7 @@ import { grantOf, inspectSecret } from '@leastwise/secrets/catalogue/catalogue-q
 import type { Secret } from '@leastwise/secrets/secret.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { secretHasValue } from '../../state/secret-queries.ts'
+import { secretHasValue } from '../../state/secrets/secret-queries.ts'
 import type { SourceReadResults } from './source-client.ts'
 import type { SourceRestrictions } from './source-limits.ts'
 import { type ExternalSecret, findExternalSecret } from './sourced-secrets.ts'

@@ -5,7 +5,7 @@ import { checkPlace, type Reach, reachOf } from '@leastwise/secrets/catalogue/re
 import { SecretsError } from '@leastwise/secrets/errors.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { findTask } from '../../state/parts/task-list.ts'
+import { findTask } from '../../state/parts/tasks/task-list.ts'
 import type { SourceClient } from './source-client.ts'
 import type { ExternalSecretIndex } from './sourced-index.ts'
 import type { ExternalSecret } from './sourced-secrets.ts'

@@ -1,6 +1,6 @@
 import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { touchedSecrets } from '../../state/touched-secrets.ts'
+import { touchedSecrets } from '../../state/secrets/touched-secrets.ts'
 import { type ExternalSecret, findExternalSecret } from './sourced-secrets.ts'
 
 /**

@@ -3,7 +3,7 @@ import { ClusterError } from '@leastwise/contract'
 import { inspectSecret, type SecretSummary } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import { reachOf } from '@leastwise/secrets/catalogue/reach.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { LEASE_LABEL, SOURCE_PATH_LABEL, STALE_LABEL, TASK_LABEL } from '../../state/parts/source-labels.ts'
+import { LEASE_LABEL, SOURCE_PATH_LABEL, STALE_LABEL, TASK_LABEL } from '../../state/parts/secrets/source-labels.ts'
 
 type SecretLabels = Readonly<Record<string, string>>
 

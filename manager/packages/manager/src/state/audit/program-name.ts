@@ -4,9 +4,9 @@ import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
 import { inspectSecret, secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
 import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import type { ClusterState } from '../cluster-state.ts'
-import { validValuesOf } from '../secret-queries.ts'
-import { touchedSecrets } from '../touched-secrets.ts'
-import { reachesZone } from '../zone-contents.ts'
+import { reachesZone } from '../rights/zone-contents.ts'
+import { validValuesOf } from '../secrets/secret-queries.ts'
+import { touchedSecrets } from '../secrets/touched-secrets.ts'
 
 /** A character of a file's name. Any other one may begin an argument, the value of a variable, or a login in a URL. */
 const CHAR = String.raw`[\p{L}\p{M}\p{N}_.+@~-]`

@@ -6,10 +6,10 @@ import { listTokens } from '@leastwise/tokens/registry/state.ts'
 import type { ClusterState } from '../cluster-state.ts'
 import { findIdentityGrant } from '../parts/identity/identity-grants.ts'
 import { rightsOf } from '../parts/identity/rights.ts'
-import { findService } from '../parts/service-list.ts'
-import { findTask } from '../parts/task-list.ts'
-import { findVolumeZone } from '../parts/volumes.ts'
-import { ownsGrant, ownsService, ownsTask, zoneOfPlace } from '../zone-contents.ts'
+import { findService } from '../parts/tasks/service-list.ts'
+import { findTask } from '../parts/tasks/task-list.ts'
+import { findVolumeZone } from '../parts/tasks/volumes.ts'
+import { ownsGrant, ownsService, ownsTask, zoneOfPlace } from '../rights/zone-contents.ts'
 
 /** Returns the zone of a target in one state: null if the target does not exist there, undefined if it has no zone. */
 function zoneOfTarget(state: ClusterState, target: AuditTarget): string | null | undefined {

@@ -1,6 +1,6 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { type Actor, type AuditRecord, type AuditTarget, INITIAL_CHAIN_HASH, nextChainHash } from '@leastwise/contract'
-import { EARLIEST_PLAUSIBLE_TIME } from '../last-restore.ts'
+import { EARLIEST_PLAUSIBLE_TIME } from '../restores/last-restore.ts'
 import type { StatePart } from '../state-part.ts'
 
 // A record has a position, which counts from 1 without gaps. The stored line and the signed export have the position as

@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { EVENT_GENERATION } from '../event-generation.ts'
+import { EVENT_GENERATION } from '../events/event-generation.ts'
 import type { StatePart } from '../state-part.ts'
 
 /** The data that a manager publishes about itself in the log. */

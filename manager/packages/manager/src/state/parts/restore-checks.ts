@@ -6,7 +6,7 @@ import {
   withEntry,
   withoutEntry,
 } from '@leastwise/base'
-import { decodeMark, encodeMark, isPassingMark } from '../mark-codec.ts'
+import { decodeMark, encodeMark, isPassingMark } from '../restores/mark-codec.ts'
 import type { StatePart } from '../state-part.ts'
 
 /** The stored form of a mark. `mark-codec.ts` has the subjects. */

@@ -2,7 +2,7 @@ import { type Membership, nodeOf } from '@leastwise/membership/membership/member
 import type { TokenEvent } from '@leastwise/tokens/registry/events.ts'
 import { type TokenCommand, tokenRegistry } from '@leastwise/tokens/registry/registry.ts'
 import { listTokens, type TokenRegistry } from '@leastwise/tokens/registry/state.ts'
-import { describeReachOfNewWorker } from '../reach.ts'
+import { describeReachOfNewWorker } from '../secrets/reach.ts'
 import type { StatePart } from '../state-part.ts'
 import { say, verbatim, type Wording, withWhy } from '../wording/wording.ts'
 

@@ -9,7 +9,7 @@ import { createClusterOnDisk } from '../../founding/state-directory.ts'
 import { createWrapperFromUnlockKeyInput } from '../../keys/lock-wrapper.ts'
 import type { ExternalRootKeyAccess, NewClusterAuthority } from '../../ports/root-signer.ts'
 import type { ManagerSettings } from '../../settings/manager-settings.ts'
-import { EARLIEST_PLAUSIBLE_TIME } from '../../state/last-restore.ts'
+import { EARLIEST_PLAUSIBLE_TIME } from '../../state/restores/last-restore.ts'
 
 /** The options that say where the cluster's state and its root key will be stored. */
 export interface FirstStartOptions

@@ -2,7 +2,7 @@ import type { RadiusStep } from '@leastwise/contract'
 import type { SealedLog } from '@leastwise/raftlog/contract/sealed-log.ts'
 import { decideCluster } from '../../state/cluster-decider.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
-import { planRestore } from '../../state/incident-plans.ts'
+import { planRestore } from '../../state/incidents/incident-plans.ts'
 import { encodePlainData } from '../../state/log/plain-data.ts'
 import { openStore } from '../../state/store.ts'
 

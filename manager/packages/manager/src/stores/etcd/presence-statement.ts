@@ -1,6 +1,6 @@
-import { type FleetReport, readFleetReport } from '../../state/fleet-reports.ts'
 import { encodePlainData, readTypedFields } from '../../state/log/plain-data.ts'
-import { type GroupedNodeAbilities, isGroupedNodeAbilities } from '../../state/shared-abilities.ts'
+import { type GroupedNodeAbilities, isGroupedNodeAbilities } from '../../state/nodes/shared-abilities.ts'
+import { type FleetReport, readFleetReport } from '../../state/restores/fleet-reports.ts'
 import { MAX_PRESENCE_BYTES } from '../shared/presence-limits.ts'
 import { decodeLabelledStatement } from './admission-statement.ts'
 

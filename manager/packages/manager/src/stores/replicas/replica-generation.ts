@@ -1,5 +1,5 @@
 import { systemClock } from '@leastwise/base/node/clock.ts'
-import { EVENT_GENERATION } from '../../state/event-generation.ts'
+import { EVENT_GENERATION } from '../../state/events/event-generation.ts'
 import type { ClusterStore } from '../../state/store.ts'
 import { PRESENCE_TTL_MS } from '../shared/presence-limits.ts'
 import { type LocalReplica, readOtherReplicas } from './replica-presence.ts'

@@ -11,7 +11,7 @@ import type { ClusterState } from '../../state/cluster-state.ts'
 import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
 import { listGrantPeriods } from '../../state/parts/identity/identity-grants.ts'
 import type { NewTaskKeySet, TaskKeyRing, TaskKeysCommand } from '../../state/parts/identity/task-keys.ts'
-import { listIdentityUses } from '../../state/parts/task-list.ts'
+import { listIdentityUses } from '../../state/parts/tasks/task-list.ts'
 import { requireJwtIssuer, requireTrustDomain } from './task-names.ts'
 
 type TaskKeyDependencies = Pick<ManagerComponents, 'engine' | 'now' | 'store'>

@@ -7,7 +7,7 @@ import {
 } from '@leastwise/identity/certificate/names/spiffe-id.ts'
 import { nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import type { TaskRecord } from '../../state/parts/task-list.ts'
+import type { TaskRecord } from '../../state/parts/tasks/task-list.ts'
 
 /** The names under which a task is known to other servers. */
 export interface TaskIdentityNames {

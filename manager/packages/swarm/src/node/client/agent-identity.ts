@@ -12,7 +12,7 @@ import {
   isUntrustedManagerError,
 } from '../server/cross-signed-roots.ts'
 import { type ManagerLink, openManagerLink } from './manager-link.ts'
-import { withKeyLink } from './return-to-manager.ts'
+import { withKeyLink } from './recovery/return-to-manager.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
 export const isEvictionError = (error: unknown): boolean => errorCodeOf(error) === 'NODE_EVICTED'

@@ -5,7 +5,7 @@ import {
   evictionBook,
   evictionBookEvents,
 } from '@leastwise/membership/eviction/eviction-book.ts'
-import { evictionSequenceAfterRestore } from '../../last-restore.ts'
+import { evictionSequenceAfterRestore } from '../../restores/last-restore.ts'
 import type { StatePart } from '../../state-part.ts'
 import type { IssuersByManagerId } from '../issuer-list.ts'
 import { listIntermediateEvictions } from './intermediates.ts'

@@ -7,7 +7,7 @@ import {
   withoutEntry,
 } from '@leastwise/base'
 import { type NodeLabels } from '@leastwise/contract'
-import { describeReachOfNewWorker, describeReachOfOperator } from '../../reach.ts'
+import { describeReachOfNewWorker, describeReachOfOperator } from '../../secrets/reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { say, verbatim, type Wording, withWhy } from '../../wording/wording.ts'
 import { parseRights, type StoredRights } from './rights.ts'

@@ -1,7 +1,7 @@
 import { membership, membershipEvents } from '@leastwise/membership/membership/membership.ts'
 import type { MembershipEvent } from '@leastwise/membership/membership/membership-events.ts'
 import { listNodes, type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
-import { describeTasksOf, reachesTasksOfZone } from '../../reach.ts'
+import { describeTasksOf, reachesTasksOfZone } from '../../secrets/reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { say, verbatim, withWhy } from '../../wording/wording.ts'
 import { listNodesCertifiedByManager } from './intermediates.ts'

@@ -7,7 +7,7 @@ import {
   operatorEvents,
   operators,
 } from '@leastwise/membership/operator/operators.ts'
-import { describeReachOfOperator } from '../../reach.ts'
+import { describeReachOfOperator } from '../../secrets/reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { withWhy } from '../../wording/wording.ts'
 import { isCertificateRevoked, type Makers } from './makers.ts'

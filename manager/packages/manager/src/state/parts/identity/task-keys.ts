@@ -1,7 +1,7 @@
 import { type Membership, nodeOf } from '@leastwise/membership/membership/membership-state.ts'
 import { Secret } from '@leastwise/secrets/secret.ts'
 import type { StatePart } from '../../state-part.ts'
-import { listIdentityUses, type TaskList } from '../task-records.ts'
+import { listIdentityUses, type TaskList } from '../tasks/task-records.ts'
 import { type IdentityGrants, listGrantUsesOfNode } from './identity-grants.ts'
 
 /** A key for JWTs and a CA for certificates, which are rotated together. Private keys are PKCS #8 in DER. */
