@@ -99,7 +99,7 @@ export const registry: Area = async function* (effort) {
   const byNode = (): void => {
     const leaf = new X509Certificate(nextChain())
     ok(leaf.checkIssued(root) && leaf.verify(root.publicKey) && Date.parse(leaf.validTo) > Date.now())
-    ok(leaf.checkHost('web'))
+    ok(leaf.checkHost('web') !== undefined)
   }
   const ours = async () => await identity.verifyService(nextChain(), wanted)
   yield* compare('verify a service', ours, [{ name: "Node's X509Certificate", call: byNode, atMost: 1 }], effort)
