@@ -83,8 +83,11 @@ const endingOf = (uid: number): Promise<void> | null => sharedUsers.get(uid)?.en
  */
 export async function holdSharedUser(uid: number, latestEnd?: LatestEnd): Promise<() => Promise<void>> {
   while (endingOf(uid) !== null) await endingOf(uid)
-  const user = sharedUsers.get(uid) ?? { taskCount: 0, end: holdUser(uid, latestEnd), ending: null }
-  sharedUsers.set(uid, user)
+  const user = sharedUsers.getOrInsertComputed(uid, () => ({
+    taskCount: 0,
+    end: holdUser(uid, latestEnd),
+    ending: null,
+  }))
   user.taskCount += 1
   let isHeld = true
   return async () => {

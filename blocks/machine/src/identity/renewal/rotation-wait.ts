@@ -14,11 +14,8 @@ export function createRotationWait(): RotationWait {
   let announcedRoot: string | null = null
   // Each root has its own result. A stored list may still announce an earlier rotation, which the node confirms first.
   const resultsByRoot = new Map<string, PromiseWithResolvers<void>>()
-  const resultOf = (root: string): PromiseWithResolvers<void> => {
-    const result = resultsByRoot.get(root) ?? Promise.withResolvers()
-    resultsByRoot.set(root, result)
-    return result
-  }
+  const resultOf = (root: string): PromiseWithResolvers<void> =>
+    resultsByRoot.getOrInsertComputed(root, () => Promise.withResolvers())
   return {
     announce: (root) => {
       announcedRoot = root

@@ -79,10 +79,8 @@ let storesInMemory: WeakMap<object, Map<string, ReadyStore>> | null = null
 
 /** Returns the same store in memory for each call with this handle and prefix. */
 function storeInMemory(handle: object, prefix: string): ReadyStore {
-  const byPrefix = (storesInMemory ??= new WeakMap()).get(handle) ?? new Map<string, ReadyStore>()
-  const store = byPrefix.get(prefix) ?? (memoryStore() as ReadyStore)
-  storesInMemory.set(handle, byPrefix.set(prefix, store))
-  return store
+  const byPrefix = (storesInMemory ??= new WeakMap()).getOrInsertComputed(handle, () => new Map())
+  return byPrefix.getOrInsertComputed(prefix, () => memoryStore() as ReadyStore)
 }
 
 /**
