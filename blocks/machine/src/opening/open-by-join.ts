@@ -18,7 +18,8 @@ import { type IdentityFile, isOtherWriterError } from '../identity/stored/identi
 import { isRefusal } from '../requesting/send-message.ts'
 import { isOutage } from '../requesting/server-list.ts'
 import type { JoinRoute } from './join-route.ts'
-import { type RenewalListeners, runIdentity } from './running-identity.ts'
+import type { RenewalListeners } from './renewal-listeners.ts'
+import { runIdentity } from './running-identity.ts'
 import type { Upstream } from './upstream.ts'
 
 interface Machine {
