@@ -37,7 +37,7 @@ function checkNames(names: readonly string[] | undefined): readonly string[] | u
   if (names.length < 1 || names.length > MAX_REACH || !names.every(isZoneName))
     throw new SecretsError(
       'SECRET_REACH_INVALID',
-      `there must be 1 to ${MAX_REACH} zones or services, each with a name of 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the names, or leave them out`,
+      `there must be 1 to ${MAX_REACH} zones or services, each with a name of 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the list`,
     )
   return Object.freeze([...new Set(names)].sort())
 }
