@@ -54,6 +54,14 @@ describe('a signed policy', () => {
     expect(read(policy)).toEqual(policy)
   })
 
+  it('is read with a private key before a public one, which earlier releases have signed', () => {
+    const blocks = ['PRIVATE KEY', 'PUBLIC KEY'].map(
+      (label) => `-----BEGIN ${label}-----\nAAAA\n-----END ${label}-----\n`,
+    )
+    const rules = [{ signers: [blocks.join('')], atLeast: 1 }]
+    expect(read({ rules })).toEqual({ rules })
+  })
+
   it.each([
     ['a mistyped member', { manager: [SHA256] }],
     ['a rule that is a string', { rules: ['build'] }],

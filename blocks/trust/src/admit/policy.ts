@@ -77,8 +77,8 @@ const NOTARY_URL = /^https?:\/\/[^\s@?#/][^\s@?#]*$/
 /** Whether a signer in a policy is a key or certificate in PEM, and not the name of a role. */
 export const isPem = (signer: string): boolean => signer.includes('-----BEGIN ')
 
-/** A policy is public, so a private key in it would be exposed. */
-const isPrivate = (signer: string): boolean =>
+/** Whether a signer in PEM has no public key or certificate, or a private key after its last one. */
+const isUnfitPem = (signer: string): boolean =>
   isPem(signer) && !/^[^]*-----BEGIN (PUBLIC KEY|CERTIFICATE)-----(?![^]*PRIVATE)/.test(signer)
 
 /**
@@ -106,7 +106,7 @@ export function readPolicy(content: JsonObject): Policy {
     // It would leave its names to the rules behind it.
     if (has('names') && namesIn(rule, 'names').length === 0)
       throw new TrustError('METADATA_MALFORMED', 'a rule of the policy has no names; leave "names" out for all names')
-    if (signers.some(isPrivate))
+    if (signers.some(isUnfitPem))
       throw new TrustError('METADATA_MALFORMED', 'a signer in the policy is PEM, but no public key and no certificate')
     if (has('notary') && !(NOTARY_URL.test(textIn(rule, 'notary')) && signers.some(isPem)))
       throw new TrustError(

@@ -262,11 +262,24 @@ export function readPolicyToSign<Given extends Pick<Policy, 'rules'>>(givenPolic
 }
 
 /**
+ * A policy is public. `readPolicy` accepts a private key before a public one, because a policy that was signed in that
+ * form must stay in force.
+ */
+function checkPolicyToSign(content: JsonObject): void {
+  const signers = readPolicy(content).rules.flatMap((rule) => rule.signers)
+  if (signers.some((signer) => /PRIVATE\s+KEY/.test(signer)))
+    throw new TrustError(
+      'METADATA_MALFORMED',
+      'a signer in the policy contains a private key, and a policy is public; give only the public key or the certificate',
+    )
+}
+
+/**
  * Validates a policy, and creates the target that holds it.
  *
  * @throws {@link TrustError} `METADATA_MALFORMED`
  */
 export const policyTarget = (policy: Policy): object => {
-  const custom = toCheckedCustom(policy, readPolicy)
+  const custom = toCheckedCustom(policy, checkPolicyToSign)
   return { custom, ...factsOf(custom) }
 }

@@ -1,3 +1,4 @@
+import { generateKeyPairSync } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -83,6 +84,27 @@ describe('a publisher', () => {
     expect(warnings).toEqual([expect.stringContaining('PEM cannot be read'), expect.stringContaining('app@sha256:*')])
     const rules = [{ signers: [key], notary: 'https://ci:word@notary.example' }]
     await expect(publisher.setPolicy({ rules })).rejects.toThrowCode('METADATA_MALFORMED')
+  })
+
+  it('refuses a private key in each place of a signer, and publishes nothing', async () => {
+    const { publisher } = await openRepository()
+    const formerPolicy = await publisher.policy()
+    const publicPem = await publisher.createKey()
+    const privatePem = generateKeyPairSync('ed25519').privateKey.export({ format: 'pem', type: 'pkcs8' })
+    const signers = [
+      privatePem,
+      publicPem + privatePem,
+      privatePem + publicPem,
+      publicPem + privatePem + publicPem,
+      privatePem.replaceAll('PRIVATE', 'ENCRYPTED SIGSTORE PRIVATE') + publicPem,
+      privatePem.slice(privatePem.indexOf('\n')) + publicPem,
+      privatePem.replaceAll(' ', '\n') + publicPem,
+    ]
+    for (const signer of signers) {
+      const rules = [{ signers: ['targets'] }, { signers: [publicPem, signer] }]
+      await expect(publisher.setPolicy({ rules })).rejects.toThrowCode('METADATA_MALFORMED')
+    }
+    expect(await publisher.policy()).toEqual(formerPolicy)
   })
 
   it('lets a rule with an at sign decide about a program, and about an image that is named by its digest', async () => {
