@@ -33,6 +33,7 @@ export interface HotTlsOptions {
   /**
    * Drains connections without a call of {@link HotTls.drain}. After a new certificate, all connections that use the
    * previous one are asked to close. Each connection is also destroyed when this process's certificate on it expires.
+   * From then on, each new connection is refused, and a client gets `IDENTITY_EXPIRED`.
    */
   readonly drains?: boolean
 }

@@ -8,6 +8,8 @@ import type { Duplex } from 'node:stream'
 import { connect, Server, type TLSSocket } from 'node:tls'
 import { BOOLEAN, FUNCTION, limit, OBJECT, optional, type Rules, readOptions } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node/clock.ts'
+import { atTime } from '@leastwise/identity/duration.ts'
+import { IdentityError } from '@leastwise/identity/errors.ts'
 import { attendServer } from '../connections/attend-server.ts'
 import { cutConnection } from '../connections/cut-connection.ts'
 import { endWithCertificate } from '../connections/end-with-certificate.ts'
@@ -160,7 +162,7 @@ function watchClients(shared: SharedTls, server: Server): () => void {
   const arrived = (socket: TLSSocket): boolean => {
     const ownLeaf = presented.leafShownOn(withListenerRoom(socket))
     planEndAtExpiry(shared, socket, ownLeaf)
-    const refusal = refusalBy(admit, socket, 'server')
+    const refusal = refusalBy(admit, socket, 'server') ?? refusalAfterOwnExpiry(shared, ownLeaf)
     if (refusal === undefined) connections.add(socket, generationOfHandshake(presented, ownLeaf))
     else socket.destroy()
     return refusal === undefined
@@ -199,7 +201,7 @@ function connectToServer(
       // Node sets this only after the present callback, but `admit` already needs it.
       socket.authorized = true
       planEndAtExpiry(shared, socket, ownLeaf)
-      return refusalBy(admit, socket, 'client')
+      return refusalBy(admit, socket, 'client') ?? refusalAfterOwnExpiry(shared, ownLeaf)
     },
   })
   return socket
@@ -212,6 +214,15 @@ function planEndAtExpiry({ drains, connections }: SharedTls, socket: TLSSocket, 
   const plan = { latest: drains ? ownLeaf.notAfter : Infinity, finish: connections.finish }
   const peerNotAfter = peerExpiry === undefined ? Infinity : Date.parse(peerExpiry)
   if (peerExpiry !== undefined || drains) endWithCertificate(socket, peerNotAfter, systemClock.now, plan)
+}
+
+/** The timer of `planEndAtExpiry` would end such a connection only after its first request. */
+function refusalAfterOwnExpiry({ drains }: SharedTls, { notAfter }: Leaf): Error | undefined {
+  if (!drains || systemClock.now() <= notAfter) return undefined
+  return new IdentityError(
+    'IDENTITY_EXPIRED',
+    `the certificate of this process expired at ${atTime(notAfter)}; wait for its renewal, or check the clock`,
+  )
 }
 
 /** Whether the request of `node:https` on this connection has its whole response. Node has no public member for that. */

@@ -215,6 +215,29 @@ describe('when a certificate expires soon', () => {
     jumpTo(manager.certificate.notAfter + 1)
     await once(caller.on('error', () => undefined).resume(), 'close')
   })
+
+  it('a server with drains: true takes no new caller after its own certificate has expired', async () => {
+    const { manager } = await pair()
+    const hot = hotTls(identityOf(manager), { drains: true })
+    const openSockets: TLSSocket[] = []
+    const listener = createServer(hot.serverOptions(), (socket) => {
+      if (!socket.destroyed) openSockets.push(socket)
+    })
+    hot.serve(listener)
+    jumpTo(manager.certificate.notAfter + 1)
+    const caller = connectTls({ host: '127.0.0.1', port: await listening(listener), rejectUnauthorized: false })
+    await new Promise((resolve) => caller.on('error', resolve).on('close', resolve).resume())
+    expect(openSockets.length).toBe(0)
+  })
+
+  it('a client with drains: true takes no new server after its own certificate has expired', async () => {
+    const { cluster, worker } = await pair()
+    const server = hotTls(identityOf(await cluster.issue({ role: 'manager', lifetimeMs: 9 * DAY_MS })))
+    const port = await listening(createServer(server.serverOptions()))
+    const hot = hotTls(identityOf(worker), { drains: true })
+    jumpTo(worker.certificate.notAfter + 1)
+    await expect(once(hot.dial({ host: '127.0.0.1', port }), 'secureConnect')).rejects.toThrowCode('IDENTITY_EXPIRED')
+  })
 })
 
 it('an agent keeps to maxSockets across an update, and its waiting request gets the new identity', async () => {
