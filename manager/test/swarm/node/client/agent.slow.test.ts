@@ -545,6 +545,36 @@ describe('the trust bundle of an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
+  it('drops a root although the bundle cannot be saved, and saves it when the disk has room', async () => {
+    const { address, member, manager } = await startManager()
+    const { trustBundle, ...credentials } = await member()
+    const leaked = await testCluster({ commonName: 'swarm-ca-2' })
+    const both = Buffer.concat([trustBundle, Buffer.from(leaked.root.pem)])
+    manager.bundle.set(both)
+    let isFull = true
+    const agent = probeAgent({
+      credentials: { ...credentials, trustBundle: both },
+      managers: [address],
+      clock: hurriedClock(20),
+      saveCredentials: async () => {
+        if (isFull) throw new Error('stands for a full disk')
+      },
+    })
+    const firstSession = await agent.next('session')
+    manager.bundle.set(trustBundle)
+    expect(await agent.next('save-failed')).toMatchObject({ what: 'trust-bundle' })
+    const bundleEvents = () => agent.events.filter((event) => event.type === 'trust-bundle')
+    expect(bundleEvents().map((event) => event.credentials.trustBundle)).toEqual([trustBundle])
+
+    // The next session brings the same bundle again, which must not end the retries.
+    await agent.next('session', agent.events.indexOf(firstSession) + 1)
+    await agent.next('save-failed', agent.events.length)
+    isFull = false
+    await until(() => agent.saved.length > 0)
+    expect(agent.saved.map((saved) => saved.trustBundle)).toEqual([trustBundle])
+    expect(bundleEvents()).toHaveLength(1)
+  })
+
   it('stops retrying the save of a new bundle after the manager has reverted to the previous bundle', async () => {
     const { address, member, manager } = await startManager()
     const credentials = await member()

@@ -1,11 +1,11 @@
-import { systemRandom, systemVerifier } from 'leastwise/identity/node'
+import { systemRandom } from 'leastwise/identity/node'
 import { renewals } from 'leastwise/identity/parts'
 import type { AgentEvent } from 'leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { manualClock } from '../../../../../test/support/manual-clock.ts'
 import { testCluster } from '../../../../../test/support/test-authority.ts'
 import { createManagerPool } from '../../../../packages/swarm/src/client/manager-pool.ts'
-import { validateReceivedTrustBundle } from '../../../../packages/swarm/src/client/validate-issued.ts'
+import { createAgentIdentity } from '../../../../packages/swarm/src/node/client/agent-identity.ts'
 import { createSessionNoticeHandler } from '../../../../packages/swarm/src/node/client/agent-notices.ts'
 import type { SessionNotice } from '../../../../packages/swarm/src/wire/session-message.ts'
 import { credentialsOf } from '../../../support/swarm-server.ts'
@@ -28,16 +28,14 @@ function wrongClock(start: number, errorMs: number) {
 
 async function nodeWithWrongClock(errorMs: number) {
   const [cluster, next] = [await testCluster(), await testCluster()]
-  let credentials = credentialsOf(await cluster.issue(), cluster)
+  const credentials = credentialsOf(await cluster.issue(), cluster)
   const { clock, advance, correct, signal } = wrongClock(Date.now(), errorMs)
   const events: AgentEvent['type'][] = []
+  const options = { credentials, clock, description: { tls: null }, saveCredentials: async () => undefined }
+  const identity = createAgentIdentity(options as unknown as Parameters<typeof createAgentIdentity>[0])
   const notices = createSessionNoticeHandler({
     pool: createManagerPool(['127.0.0.1:1']),
-    trustBundle: () => credentials.trustBundle,
-    trust: async (pem) => {
-      credentials = await validateReceivedTrustBundle(pem, credentials, { now: clock.now(), verifier: systemVerifier })
-      return credentials
-    },
+    identity,
     saveManagers: async () => undefined,
     askForRenewal: () => undefined,
     emit: ({ type }) => events.push(type),
@@ -47,7 +45,7 @@ async function nodeWithWrongClock(errorMs: number) {
   notices.retrySaves(signal).catch(() => undefined)
   const send = async (pem: string) =>
     await notices.take({ managers: [], trustBundle: Buffer.from(pem) } as unknown as SessionNotice)
-  const trusted = () => Buffer.from(credentials.trustBundle).toString()
+  const trusted = () => Buffer.from(identity.current().trustBundle).toString()
   return { send, trusted, events, advance, correct, own: cluster.root.pem, other: next.root.pem }
 }
 

@@ -1,4 +1,5 @@
 import { createSerialQueue, equalBytes } from '@leastwise/base'
+import { parseTrustBundle } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import { createTrigger, type Trigger } from '@leastwise/membership/renewal/trigger.ts'
 import type { NodeCredentials } from '../../client/events.ts'
@@ -26,8 +27,10 @@ export interface AgentIdentity {
    * registration.
    */
   readonly trustChanged: Trigger
-  /** Adopts a trust bundle that a manager has sent. */
-  readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
+  /** Adopts a trust bundle that a manager has sent. It calls `onUsed` when the node begins to use that bundle. */
+  readonly trust: (pem: Uint8Array, onUsed: (credentials: NodeCredentials) => void) => Promise<void>
+  /** Whether the node uses this trust bundle, and has saved it. */
+  readonly hasAdopted: (pem: Uint8Array) => boolean
   /** Adopts a new certificate. */
   readonly adopt: (given: NodeCredentials) => Promise<NodeCredentials>
   readonly linkTo: (address: string, held: NodeCredentials) => ManagerLink
@@ -40,7 +43,15 @@ export interface AgentIdentity {
   readonly learnBridges: (error: unknown, address: string, signal: AbortSignal) => Promise<void>
 }
 
-/** Holds a node's credentials. Each change is validated and saved before it is used. */
+function dropsRoot(before: NodeCredentials, next: NodeCredentials): boolean {
+  const nextRoots = new Set(parseTrustBundle(next.trustBundle).roots.map(({ pem }) => pem))
+  return parseTrustBundle(before.trustBundle).roots.some(({ pem }) => !nextRoots.has(pem))
+}
+
+/**
+ * Holds a node's credentials. Each change is validated and saved before it is used. Only a bundle that drops a root is
+ * also used if it cannot be saved, because that root may have leaked.
+ */
 export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
   const { clock, description, evictions = null, openLink = openManagerLink } = options
   const trustChanged = createTrigger()
@@ -66,18 +77,19 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
   // Changes of the credentials run one at a time, because each change must start from the result of the previous
   // change. A new certificate and a new trust bundle may arrive together.
   const inTurn = createSerialQueue()
-  const change = async (decide: () => Promise<NodeCredentials>): Promise<NodeCredentials> =>
-    await inTurn(async () => {
-      const next = await decide()
-      await options.saveCredentials(toHostsCredentials(next))
-      const before = credentials
-      credentials = next
-      // The node must register again, because a manager learns a node's issuer and trust bundle only from a
-      // registration. Docker's root rotation waits for that registration.
-      if (description.tls === null && !isSameTlsReport(buildTlsReport(before), buildTlsReport(next)))
-        trustChanged.request()
-      return next
-    })
+  let isSaved = true
+  const save = async (next: NodeCredentials): Promise<void> => {
+    await options.saveCredentials(toHostsCredentials(next))
+    isSaved = true
+  }
+  const switchTo = (next: NodeCredentials): void => {
+    const before = credentials
+    credentials = next
+    // The node must register again, because a manager learns a node's issuer and trust bundle only from a
+    // registration. Docker's root rotation waits for that registration.
+    if (description.tls === null && !isSameTlsReport(buildTlsReport(before), buildTlsReport(next)))
+      trustChanged.request()
+  }
 
   const withTrustBundle = async (pem: Uint8Array, held: NodeCredentials): Promise<NodeCredentials> =>
     equalBytes(pem, held.trustBundle)
@@ -88,11 +100,30 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
     current: (): NodeCredentials => credentials,
     expired: (): boolean => clock.now() > credentials.notAfter,
     trustChanged,
-    trust: async (pem: Uint8Array) => await change(async () => await withTrustBundle(pem, credentials)),
+    trust: async (pem, onUsed) =>
+      await inTurn(async () => {
+        const next = await withTrustBundle(pem, credentials)
+        const useNext = (): void => {
+          switchTo(next)
+          onUsed(next)
+        }
+        await save(next).catch((error: unknown) => {
+          if (dropsRoot(credentials, next)) {
+            isSaved = false
+            useNext()
+          }
+          throw error
+        })
+        if (next !== credentials) useNext()
+      }),
+    hasAdopted: (pem) => isSaved && equalBytes(pem, credentials.trustBundle),
     adopt: async (given: NodeCredentials) =>
-      await change(async () => {
+      await inTurn(async () => {
         const linked = options.afterRestore === undefined ? given : await withKeyLink(credentials, given)
-        return await withTrustBundle(credentials.trustBundle, linked)
+        const next = await withTrustBundle(credentials.trustBundle, linked)
+        await save(next)
+        switchTo(next)
+        return next
       }),
     linkTo,
     linkAnonymously: (at: string, { trustBundle, clusterId }: NodeCredentials): ManagerLink =>

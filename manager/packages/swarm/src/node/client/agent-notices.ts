@@ -1,18 +1,16 @@
-import { copyData, equalBytes, raceJobs } from '@leastwise/base'
-import type { NodeCredentials } from '../../client/events.ts'
+import { copyData, raceJobs } from '@leastwise/base'
 import type { ManagerPool } from '../../client/manager-pool.ts'
 import type { ManagerList } from '../../session-update.ts'
 import type { SessionNotice } from '../../wire/session-message.ts'
 import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
+import type { AgentIdentity } from './agent-identity.ts'
 import { createRetryingSaver } from './retrying-saver.ts'
 import type { AgentSessionOptions } from './session/session-options.ts'
 
 /** Options of {@link createSessionNoticeHandler}. */
-export interface SessionNoticeHandlerOptions
-  extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {
+export interface SessionNoticeHandlerOptions extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random'> {
   readonly pool: ManagerPool
-  /** Validates a trust bundle and saves it. The bundle is used only after that. */
-  readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
+  readonly identity: Pick<AgentIdentity, 'hasAdopted' | 'trust'>
   readonly saveManagers: (managers: ManagerList) => Promise<void>
   readonly askForRenewal: () => void
 }
@@ -25,7 +23,7 @@ export interface SessionNoticeHandler {
 }
 
 export function createSessionNoticeHandler(options: SessionNoticeHandlerOptions): SessionNoticeHandler {
-  const { pool, trustBundle, trust, saveManagers, askForRenewal, emit, clock, random } = options
+  const { pool, identity, saveManagers, askForRenewal, emit, clock, random } = options
   const failed =
     (what: 'managers' | 'trust-bundle') =>
     (error: unknown, retryInMs: number): void => {
@@ -36,7 +34,7 @@ export function createSessionNoticeHandler(options: SessionNoticeHandlerOptions)
   let isRefusalReported = false
   const trustBundles = createRetryingSaver<Uint8Array>({
     save: async (pem) => {
-      emit({ type: 'trust-bundle', credentials: await trust(pem) })
+      await identity.trust(pem, (credentials) => emit({ type: 'trust-bundle', credentials }))
     },
     onFailure: (error, retryInMs) => {
       if (errorCodeOf(error) !== 'TRUST_BUNDLE_UNRELATED') failed('trust-bundle')(error, retryInMs)
@@ -63,7 +61,7 @@ export function createSessionNoticeHandler(options: SessionNoticeHandlerOptions)
       if (first !== undefined && pool.replace(notice.managers)) await managerLists.take([first, ...rest])
       if (notice.trustBundle !== null) {
         isRefusalReported = false
-        if (equalBytes(notice.trustBundle, trustBundle())) trustBundles.forget()
+        if (identity.hasAdopted(notice.trustBundle)) trustBundles.forget()
         else await trustBundles.take(notice.trustBundle)
       }
       if (notice.certificate === 'rotate') askForRenewal()
