@@ -93,7 +93,11 @@ async function joinAt({ post }: Example, url: string, token: string, trustBundle
   const answer = await post(`${url}/join`, anonymousContextOptions(trustBundle), body)
   const { nodeId, certificateChain } = JSON.parse(answer) as { nodeId: string; certificateChain: string }
   const tls = clientContextOptions({ privateKey: exportPrivateKey(key), certificateChain, trustBundle })
-  return { nodeId, poll: async (at: string) => await post(`${at}/secrets`, tls) }
+  return {
+    nodeId,
+    poll: async (at: string) => await post(`${at}/secrets`, tls),
+    pollEvictions: async () => await post(`${url}/poll`, tls),
+  }
 }
 
 async function* measure(setup: Setup, nodes: number, rounds: number): AsyncGenerator<Row, void, void> {
@@ -119,11 +123,13 @@ async function* measure(setup: Setup, nodes: number, rounds: number): AsyncGener
   await operator.commit((state) => grantTask(state, node.nodeId))
   const pollOnce = async () => await node.poll(server.url)
 
-  // The first calls of each kind let V8 compile the code. Each join also loads the row that the last one has written.
+  // The first calls of each kind let V8 compile the code.
   await server.meanMs(rounds / 2, joinOnce)
   yield valueRow('join', versus, await server.meanMs(rounds, joinOnce), 'CPU ms', goals?.joinMs)
   await server.meanMs(5 * rounds, pollOnce)
   yield valueRow('poll', versus, await server.meanMs(10 * rounds, pollOnce), 'CPU ms', goals?.pollMs)
+  await server.meanMs(5 * rounds, node.pollEvictions)
+  yield valueRow('poll of the evictions', versus, await server.meanMs(10 * rounds, node.pollEvictions), 'CPU ms')
   const afterChangeMs = await server.meanMs(rounds / 2, async () => {
     await operator.relock()
     await pollOnce()

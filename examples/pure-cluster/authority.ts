@@ -1,16 +1,14 @@
-// The cluster's roots, nodes and evictions. A signature takes time, so it is made outside of `commit`. It gives a
-// command, which `clusterRegistry` then decides on the newest state.
+// The cluster's roots and nodes. A function that changes its `state` runs inside `commit`. So it signs on the newest
+// state, and its result leaves the server only after the write.
 import {
   type Cluster,
   type ClusterCommand,
   type Csr,
-  clusterNodes,
   clusterRegistry,
   IdentityError,
   issueNodeCertificate,
   issueRoot,
   type NodeCertificateGrant,
-  type PeerIdentity,
 } from 'leastwise/identity'
 import { createNodeKey, exportPrivateKey, openSigner, systemPorts as ports } from 'leastwise/identity/node'
 import { createId } from 'leastwise/tokens'
@@ -29,14 +27,10 @@ export interface Fields {
 }
 
 export type Shared = SharedState<Fields>
+export type ClusterState = State<Fields>
 
-export const hasCode = (error: unknown, code: string): boolean => error instanceof IdentityError && error.code === code
-
-export const applyCommand = (cluster: Cluster, command: ClusterCommand): Cluster =>
-  clusterRegistry.decide(cluster, command).reduce(clusterRegistry.evolve, cluster)
-
-export function runOnCluster(state: State<Fields>, command: ClusterCommand): void {
-  state.cluster = applyCommand(state.cluster, command)
+export function runOnCluster(state: Fields, command: ClusterCommand): void {
+  state.cluster = clusterRegistry.decide(state.cluster, command).reduce(clusterRegistry.evolve, state.cluster)
   if (!state.cluster.isRotating) delete state.formerRootKey
 }
 
@@ -45,50 +39,30 @@ export const keysOf = ({ rootKey, formerRootKey }: Readonly<Fields>) =>
 
 export async function createCluster(): Promise<Fields> {
   const key = createNodeKey()
-  const { initial } = clusterRegistry
-  const command = await issueRoot(initial, [key], { ...ports, clusterId: createId(ports.random) })
-  return { cluster: applyCommand(initial, command), rootKey: exportPrivateKey(key, 'pem'), services: [] }
+  const fields = { cluster: clusterRegistry.initial, rootKey: exportPrivateKey(key, 'pem'), services: [] }
+  runOnCluster(fields, await issueRoot(fields.cluster, [key], { ...ports, clusterId: createId(ports.random) }))
+  return fields
 }
 
-/** Returns the chain only after its commit. A rotation would not wait for a node that the registry lacks. */
-export async function certify(shared: Shared, csr: Csr | string, grant: NodeCertificateGrant): Promise<string> {
-  const signedOn = await shared.read()
-  const command = await issueNodeCertificate(signedOn.cluster, keysOf(signedOn), csr, grant, ports)
-  try {
-    await shared.commit((state) => runOnCluster(state, command))
-    return command.chain
-  } catch (error) {
-    // A rotation has begun or ended meanwhile.
-    if (hasCode(error, 'CSR_SUPERSEDED')) return await certify(shared, csr, grant)
-    throw error
-  }
-}
-
-/** Throws for a certificate that the cluster has not issued. It writes only if the peer has just got a new root. */
-export async function confirm(shared: Shared, cluster: Cluster, peer: PeerIdentity, receipt: string): Promise<void> {
-  const command: ClusterCommand = { type: 'confirm', peer, receipt }
-  const events = clusterRegistry.decide(cluster, command)
-  if (events.length > 0) await shared.commit((state) => runOnCluster(state, command))
+export async function certify(state: Fields, csr: Csr | string, grant: NodeCertificateGrant): Promise<string> {
+  const command = await issueNodeCertificate(state.cluster, keysOf(state), csr, grant, ports)
+  runOnCluster(state, command)
+  return command.chain
 }
 
 /** One write stores the new root and its key, so no server can have the root without the key. */
-export async function rotateRoot(shared: Shared, { exposed = false } = {}): Promise<void> {
-  const signedOn = await shared.read()
+export async function rotateRoot(state: Fields, { exposed = false } = {}): Promise<void> {
   const key = createNodeKey()
-  const command = await issueRoot(signedOn.cluster, [...keysOf(signedOn), key], { ...ports, exposed })
-  await shared.commit((state) => {
-    runOnCluster(state, command)
-    state.formerRootKey = signedOn.rootKey
-    state.rootKey = exportPrivateKey(key, 'pem')
-  })
+  runOnCluster(state, await issueRoot(state.cluster, [...keysOf(state), key], { ...ports, exposed }))
+  state.formerRootKey = state.rootKey
+  state.rootKey = exportPrivateKey(key, 'pem')
 }
 
-export async function finishRotationIfReady(shared: Shared): Promise<void> {
-  const { cluster } = await shared.read()
-  if (!cluster.isRotating || clusterNodes(cluster, ports).some((node) => node.delaysRotation)) return
+export function finishRotationIfReady(state: Fields): void {
   try {
-    await shared.commit((state) => runOnCluster(state, { type: 'finish-rotation', now: Date.now() }))
+    runOnCluster(state, { type: 'finish-rotation', now: Date.now() })
   } catch (error) {
-    if (!hasCode(error, 'ROTATION_INCOMPLETE')) throw error
+    const isEarly = error instanceof IdentityError && error.code === 'ROTATION_INCOMPLETE'
+    if (!isEarly) throw error
   }
 }

@@ -2,8 +2,10 @@
 import type { IncomingMessage } from 'node:http'
 import { TLSSocket } from 'node:tls'
 import {
+  type ClusterCommand,
   type Csr,
   clusterNodes,
+  clusterRegistry,
   issueEvictionList,
   issueServiceCertificate,
   parseCsr,
@@ -12,29 +14,27 @@ import {
 import { peerOf, systemPorts as ports } from 'leastwise/identity/node'
 import { assignmentsOf, completeSet, encodeAssignmentSet } from 'leastwise/secrets'
 import { redeemJoinToken, tokenRegistry } from 'leastwise/tokens'
-import { certify, confirm, type Fields, keysOf, type Shared } from './authority.js'
+import { type ClusterState, certify, keysOf, runOnCluster, type Shared } from './authority.js'
 import { readBody } from './io.js'
-import type { State } from './state.js'
 
 export const WORKER_LIFETIME_MS = 30 * 24 * 3_600_000
 
 async function join(shared: Shared, token: string, csr: Csr): Promise<string> {
-  const redeem = ({ registry, cluster }: Readonly<State<Fields>>) =>
+  const redeem = ({ registry, cluster }: Readonly<ClusterState>) =>
     redeemJoinToken(registry, token, { ...ports, trustBundle: cluster.trustBundle, csr })
 
   await verifyCsr(csr) // This comes first, so that a forged CSR does not use up the token.
   redeem(await shared.read()) // Wrong tokens stop here, so that they do not delay other commits.
-  const node = await shared.commit((state) => {
-    const { events, ...joined } = redeem(state)
+  return await shared.commit(async (state) => {
+    const { events, ...node } = redeem(state)
     state.registry = events.reduce(tokenRegistry.evolve, state.registry)
-    return joined
+    // A repeated join gets the same id and chain, unless the node is evicted.
+    const certificateChain = await certify(state, csr, { ...node, lifetimeMs: WORKER_LIFETIME_MS })
+    return JSON.stringify({ nodeId: node.nodeId, certificateChain })
   })
-  // A repeated join gets the same id and chain, unless the node is evicted.
-  const certificateChain = await certify(shared, csr, { ...node, lifetimeMs: WORKER_LIFETIME_MS })
-  return JSON.stringify({ nodeId: node.nodeId, certificateChain })
 }
 
-async function poll(state: Readonly<State<Fields>>, nodeId: string): Promise<string> {
+async function poll(state: Readonly<ClusterState>, nodeId: string): Promise<string> {
   const { cluster, services } = state
   const [node] = clusterNodes(cluster, { ...ports, nodeId })
   return JSON.stringify({
@@ -46,7 +46,7 @@ async function poll(state: Readonly<State<Fields>>, nodeId: string): Promise<str
 }
 
 /** The SDK signs each name that it is given. So the name comes from the grant, and never from the request. */
-async function certifyService(state: Readonly<State<Fields>>, nodeId: string, taskId: string, csr: string) {
+async function certifyService(state: Readonly<ClusterState>, nodeId: string, taskId: string, csr: string) {
   const grant = state.services.find((each) => each.taskId === taskId && each.nodeId === nodeId)
   if (grant === undefined) throw new Error('the node has no such task with a service')
   const { service } = grant
@@ -58,18 +58,22 @@ export async function answer(shared: Shared, request: IncomingMessage): Promise<
   // A worker has no receipt before its first poll.
   const { token, csr, taskId, receipt = 'none' } = JSON.parse(await readBody(request, 16 * 1024))
   if (url === '/join') return await join(shared, String(token), parseCsr(String(csr)))
-  const state = await shared.read()
-  const { cluster } = state
-  if (url === '/root') return cluster.trustBundle
+  let state = await shared.read()
+  if (url === '/root') return state.cluster.trustBundle
 
-  const peer = socket instanceof TLSSocket ? peerOf(socket, { ...ports, ...cluster.trust }) : null
+  const peer = socket instanceof TLSSocket ? peerOf(socket, { ...ports, ...state.cluster.trust }) : null
   if (peer?.role !== 'worker') throw new Error('the caller is no worker')
   // A renewal checks the whole peer by itself. It also records a node again that a restore has lost.
-  if (url === '/renew') return await certify(shared, String(csr), { ...peer, lifetimeMs: WORKER_LIFETIME_MS })
+  const renewal = { ...peer, lifetimeMs: WORKER_LIFETIME_MS }
+  if (url === '/renew') return await shared.commit((draft) => certify(draft, String(csr), renewal))
 
-  // Only this call recognizes a certificate that the thief of a root has signed.
-  await confirm(shared, cluster, peer, String(receipt))
-  if (url === '/poll') return await poll(await shared.read(), peer.nodeId)
+  // Only `confirm` recognizes a certificate that the thief of a root has signed. It has events once in a rotation.
+  const confirm: ClusterCommand = { type: 'confirm', peer, receipt: String(receipt) }
+  if (clusterRegistry.decide(state.cluster, confirm).length > 0) {
+    await shared.commit((draft) => runOnCluster(draft, confirm))
+    state = await shared.read()
+  }
+  if (url === '/poll') return await poll(state, peer.nodeId)
   if (url === '/service') return await certifyService(state, peer.nodeId, String(taskId), String(csr))
   if (url === '/secrets') return encodeAssignmentSet(completeSet(assignmentsOf(state.catalogue, peer.nodeId)))
   throw new Error('there is no such route')

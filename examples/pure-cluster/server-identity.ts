@@ -10,7 +10,7 @@ import {
 } from 'leastwise/identity'
 import { createNodeKey, systemPorts as ports, serverContextOptions } from 'leastwise/identity/node'
 import { createId } from 'leastwise/tokens'
-import { certify, confirm, keysOf, runOnCluster, type Shared } from './authority.js'
+import { certify, type Fields, keysOf, runOnCluster } from './authority.js'
 import { renewalTimeOf } from './io.js'
 
 /** A rotation waits this long for a server that has stopped. */
@@ -19,45 +19,41 @@ const LIFETIME_MS = 24 * 3_600_000
 export type ServerIdentity = Awaited<ReturnType<typeof certifyServer>>
 
 /** Without a verified `peer`, the server gets a new id. */
-export async function certifyServer(shared: Shared, peer?: PeerIdentity) {
-  const { roots } = (await shared.read()).cluster.trust
+export async function certifyServer(state: Fields, peer?: PeerIdentity) {
+  const { roots } = state.cluster.trust
   const privateKey = createNodeKey()
   const node = peer ?? { nodeId: createId(ports.random) }
-  const chain = await certify(shared, await createCsr(privateKey), {
-    ...node,
-    role: 'manager',
-    lifetimeMs: LIFETIME_MS,
-  })
+  const chain = await certify(state, await createCsr(privateKey), { ...node, role: 'manager', lifetimeMs: LIFETIME_MS })
   const tls = serverContextOptions({ privateKey, certificateChain: chain, trustBundle: roots })
   return { nodeId: node.nodeId, chain, roots, tls, renewAt: renewalTimeOf(chain) }
 }
 
-/** Returns the same identity if no renewal is due. */
-export async function renewServerIfDue(shared: Shared, identity: ServerIdentity): Promise<ServerIdentity> {
-  const { cluster } = await shared.read()
-  const { nodeId } = identity
-  const isRecorded = clusterNodes(cluster, { ...ports, nodeId }).length > 0
-  if (isRecorded && identity.roots === cluster.trust.roots && Date.now() < identity.renewAt) return identity
+/** Renews or confirms, if that is due. Returns the identity that the server must use from now on. */
+export async function followRoots(state: Fields, identity: ServerIdentity): Promise<ServerIdentity> {
+  const [node] = clusterNodes(state.cluster, { ...ports, nodeId: identity.nodeId })
+  const isDue = identity.roots !== state.cluster.trust.roots || Date.now() >= identity.renewAt
+  if (node === undefined || isDue) return await renewServer(state, identity)
+  if (node.delaysRotation) await confirmRoot(state, identity)
+  return identity
+}
+
+async function renewServer(state: Fields, { nodeId, chain }: ServerIdentity): Promise<ServerIdentity> {
   try {
-    return await certifyServer(shared, await verifyPeer(identity.chain, { ...ports, ...cluster.trust }))
+    return await certifyServer(state, await verifyPeer(chain, { ...ports, ...state.cluster.trust }))
   } catch (error) {
     if (!(error instanceof IdentityError)) throw error
     // After a leak, the thief may have this server's key too. An expired or evicted server also needs a new id.
-    await shared.commit((state) => runOnCluster(state, { type: 'evict', nodeId, now: Date.now(), mayBeUnknown: true }))
-    return await certifyServer(shared)
+    runOnCluster(state, { type: 'evict', nodeId, now: Date.now(), mayBeUnknown: true })
+    return await certifyServer(state)
   }
 }
 
 /** A rotation waits for the receipt of each server, as for that of a worker. */
-export async function confirmServer(shared: Shared, { nodeId, chain }: ServerIdentity): Promise<void> {
-  const state = await shared.read()
-  const { cluster } = state
-  const [node] = clusterNodes(cluster, { ...ports, nodeId })
-  if (node?.delaysRotation !== true) return
-  const list = await issueEvictionList(cluster, keysOf(state), ports)
-  const { clusterId, roots } = cluster.trust
+async function confirmRoot(state: Fields, { chain }: ServerIdentity): Promise<void> {
+  const { trust } = state.cluster
+  const list = await issueEvictionList(state.cluster, keysOf(state), ports)
   // The receipt of a first list confirms nothing.
-  const firstTrust = await verifyEvictionList(list, { ...ports, clusterId, roots })
+  const firstTrust = await verifyEvictionList(list, { ...ports, clusterId: trust.clusterId, roots: trust.roots })
   const { receipt } = await verifyEvictionList(list, { ...ports, ...firstTrust })
-  await confirm(shared, cluster, await verifyPeer(chain, { ...ports, ...cluster.trust }), receipt)
+  runOnCluster(state, { type: 'confirm', peer: await verifyPeer(chain, { ...ports, ...trust }), receipt })
 }

@@ -63,6 +63,17 @@ const serverIdsOf = async (server: ExampleServer): Promise<readonly string[]> =>
   (await server.nodes()).filter(({ role }) => role === 'manager').map(({ nodeId }) => nodeId)
 
 describe('examples/pure-cluster', requires('tmpfs'), () => {
+  it('stores the use of a token and the certificate in one write', async () => {
+    const store = memoryRowStore()
+    const replace = vi.fn(store.replace)
+    const server = await startServer({ ...store, replace })
+    const token = await server.createToken()
+    replace.mockClear()
+    const { nodeId } = await example.joinAt(server.port, token)
+    expect(replace).toHaveBeenCalledOnce()
+    expect(await (await startServer(store)).nodes()).toContainEqual(expect.objectContaining({ nodeId }))
+  })
+
   it('refuses an unrecorded certificate after a leak, and gives its servers new ids', async () => {
     const store = memoryRowStore()
     const [a, b] = await Promise.all([startServer(store), startServer(store)])

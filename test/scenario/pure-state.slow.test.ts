@@ -91,15 +91,44 @@ describe('state.ts of examples/pure-cluster', () => {
     expect(await noteOf(server)).toBe('1970-01-01T00:00:00.000Z')
   })
 
-  it('refuses an async function, survives its error, and stores the next change', async () => {
+  it('refuses a commit inside of a commit, and stores the next change', async () => {
     const server = await open(memoryRowStore())
-    const nested = server.commit(async () => {
-      await setNote(server, 'nested')
-      throw new Error('nobody awaits this')
-    })
-    await expect(nested).rejects.toThrow('must not be async')
+    await expect(server.commit(async () => await setNote(server, 'nested'))).rejects.toThrow('must not call commit')
     await setNote(server, 'next')
     expect(await noteOf(server)).toBe('next')
+  })
+
+  it('runs an async change again if another server writes while it waits', async () => {
+    const store = memoryRowStore()
+    const [server, other] = [await open(store), await open(store)]
+    const wait = vi.fn(async (): Promise<unknown> => null).mockImplementationOnce(() => setNote(other, 'first'))
+    await server.commit(async (state) => {
+      await wait()
+      state['note'] = [state['note'], 'second']
+    })
+    expect(await noteOf(other)).toEqual(['first', 'second'])
+  })
+
+  it('keeps nothing of an async change that fails', async () => {
+    const server = await open(memoryRowStore())
+    const failing = server.commit(async (state) => {
+      state['note'] = 'half'
+      await Promise.reject(new Error('no signature'))
+    })
+    await expect(failing).rejects.toThrow('no signature')
+    expect(await noteOf(server)).toBeUndefined()
+  })
+
+  it('does not load its own write, and shares no object with the caller', async () => {
+    const store = memoryRowStore()
+    const load = vi.fn(store.load)
+    const server = await open({ ...store, load })
+    load.mockClear()
+    const note = ['stored']
+    await setNote(server, note)
+    note.push('not stored')
+    expect(await noteOf(server)).toEqual(['stored'])
+    expect(load).not.toHaveBeenCalled()
   })
 
   it('loads a changed row once for concurrent requests, and again after a failed load', async () => {

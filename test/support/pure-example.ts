@@ -24,7 +24,7 @@ type State = Record<string, unknown> & { members: Record<string, { name: string 
 
 export interface SharedState {
   readonly read: () => Promise<State>
-  readonly commit: <Result>(change: (state: State) => Result) => Promise<Result>
+  readonly commit: <Result>(change: (state: State) => Promise<Result> | Result) => Promise<Result>
   readonly relock: () => Promise<void>
 }
 
