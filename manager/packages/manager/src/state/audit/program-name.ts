@@ -67,11 +67,15 @@ const fileNameOf = (program: string): string => PATH_PATTERN.exec(program.trim()
 const findSecretsInProgram = (program: string, { secrets }: ClusterState): readonly string[] =>
   findSecretsIn(secrets, Buffer.from(program), Buffer.from(fileNameOf(program)))
 
-/** Whether the program has a value that is stored now, a join token or an unlock key. */
-export function hasStoredValue(work: Work, state: ClusterState): boolean {
+/**
+ * Whether the program has a value that is stored now, a join token or an unlock key.
+ *
+ * @param isChosen - Whether the values of a secret count. By default, all do.
+ */
+export function hasStoredValue(work: Work, state: ClusterState, isChosen = (_secretId: string) => true): boolean {
   const program = programOf(work)
   if (program === undefined) return false
-  return CREDENTIAL_PATTERN.test(program) || findSecretsInProgram(program, state).length > 0
+  return CREDENTIAL_PATTERN.test(program) || findSecretsInProgram(program, state).some(isChosen)
 }
 
 /**
@@ -88,7 +92,6 @@ export function programNameOf(work: Work, state: ClusterState, zone: string | un
   const ids = findSecretsInProgram(program, state)
   const isSecret =
     zone === undefined ? ids.length > 0 : looksRandom(name) || ids.some((id) => reachesZone({ state, zone }, id))
-  const wasSecret = work.hasSecretProgram === true && ids.length === 0
-  if (isSecret || wasSecret || CREDENTIAL_PATTERN.test(program)) return '***'
+  if (isSecret || work.hasSecretProgram === true || CREDENTIAL_PATTERN.test(program)) return '***'
   return name === program.trim() ? name : `${name}...`
 }
