@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto'
 import { looksLikeSetting } from '@leastwise/contract'
-import { secretCatalogue } from '@leastwise/secrets/catalogue/catalogue.ts'
-import { inspectSecret, secretVersions } from '@leastwise/secrets/catalogue/catalogue-queries.ts'
-import type { SecretCatalogueState } from '@leastwise/secrets/catalogue/catalogue-state.ts'
+import {
+  type CataloguedSecret,
+  partsOf,
+  type SecretCatalogueState,
+} from '@leastwise/secrets/catalogue/catalogue-state.ts'
 import type { ClusterState } from '../cluster-state.ts'
 import { reachesZone } from '../rights/zone-contents.ts'
-import { validValuesOf } from '../secrets/secret-queries.ts'
 import { touchedSecrets } from '../secrets/touched-secrets.ts'
 
 /** A character of a file's name. Any other one may begin an argument, the value of a variable, or a login in a URL. */
@@ -20,30 +21,53 @@ const NAME_PART_PATTERN = /^(?:[A-Z]?[a-z]*(?:\d+[a-z]*)?|[A-Z]+\d*|(?:[A-Z]?[a-
 const MIN_INNER_VALUE_BYTES = 8
 const MAX_REMEMBERED_SEARCHES = 1000
 
+const isVisible = (byte: number): boolean => byte > 0x20
+
+/** Returns the place of a value in the word, without the white space around that value. */
+function findValueIn(word: Buffer, bytes: Uint8Array): { readonly at: number; readonly length: number } | null {
+  const start = bytes.findIndex(isVisible)
+  const end = bytes.findLastIndex(isVisible) + 1
+  // Each new program is compared with all values, and this check spares most of them the search.
+  if (start === -1 || end - start > word.length) return null
+  const at = word.indexOf(bytes.subarray(start, end))
+  return at === -1 ? null : { at, length: end - start }
+}
+
 /** Whether the word has a value of the secret that would cover the whole name, or a longer one that is no setting. */
-function hasValueOf(secrets: SecretCatalogueState, id: string, word: Buffer, name: Buffer): boolean {
-  const values = secretVersions(secrets, id).flatMap(({ valueVersion }) => validValuesOf(secrets, id, valueVersion))
-  return values.some(({ value }) =>
-    value.expose((bytes) => {
-      const isShown = (byte: number): boolean => byte > 0x20
-      const own = bytes.subarray(bytes.findIndex(isShown), bytes.findLastIndex(isShown) + 1) as Buffer
-      if (own.length === 0 || !word.includes(own)) return false
-      const [at, nameAt] = [word.indexOf(own), word.indexOf(name)]
-      if (at <= nameAt && at + own.length >= nameAt + name.length) return true
-      return own.length >= MIN_INNER_VALUE_BYTES && !looksLikeSetting(value, inspectSecret(secrets, id)?.name)
-    }),
-  )
+function hasValueOf(secret: CataloguedSecret, word: Buffer, name: Buffer): boolean {
+  return secret.values.versions.some(({ value }) => {
+    if (value === null) return false
+    const found = value.expose((bytes) => findValueIn(word, bytes))
+    if (found === null) return false
+    const nameAt = word.indexOf(name)
+    if (found.at <= nameAt && found.at + found.length >= nameAt + name.length) return true
+    return found.length >= MIN_INNER_VALUE_BYTES && !looksLikeSetting(value, secret.name)
+  })
+}
+
+interface Search {
+  readonly secrets: WeakRef<SecretCatalogueState>
+  readonly ids: readonly string[]
 }
 
 /** The last search for each word, by the word's hash. A strong reference would keep the values of removed secrets. */
-const searches = new Map<string, { readonly secrets: WeakRef<SecretCatalogueState>; readonly ids: readonly string[] }>()
+const searches = new Map<string, Search>()
+
+/** Returns the secrets that the last search has found or that have changed since. Without that search, it returns all. */
+function listCandidates(secrets: SecretCatalogueState, last: Search | undefined): readonly CataloguedSecret[] {
+  const secretsById = partsOf(secrets).secrets
+  const searchedSecrets = last?.secrets.deref()
+  if (last === undefined || searchedSecrets === undefined)
+    return Array.from(secretsById.entries(), ([, secret]) => secret)
+  const ids = new Set([...last.ids, ...touchedSecrets(searchedSecrets, secrets)])
+  return [...ids].flatMap((id) => secretsById.get(id) ?? [])
+}
 
 /** Returns the ids of the secrets whose value is in the word. A repeated search reads only the changed secrets. */
 function findSecretsIn(secrets: SecretCatalogueState, word: Buffer, name: Buffer): readonly string[] {
   const key = createHash('sha256').update(word).digest('base64')
-  const last = searches.get(key)
-  const changed = touchedSecrets(last?.secrets.deref() ?? secretCatalogue.initial, secrets)
-  const ids = [...new Set([...(last?.ids ?? []), ...changed])].filter((id) => hasValueOf(secrets, id, word, name))
+  const candidates = listCandidates(secrets, searches.get(key))
+  const ids = candidates.filter((secret) => hasValueOf(secret, word, name)).map(({ id }) => id)
   if (searches.size >= MAX_REMEMBERED_SEARCHES) searches.clear()
   searches.set(key, { secrets: new WeakRef(secrets), ids })
   return ids
