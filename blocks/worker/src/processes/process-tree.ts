@@ -3,7 +3,7 @@
 import { readdirSync } from 'node:fs'
 import { constants } from 'node:os'
 import { basename } from 'node:path'
-import { handlesSignal, ignoresSignal, parseProcessorTicks } from '@leastwise/secrets/linux/proc-text.ts'
+import { blocksSignal, handlesSignal, ignoresSignal, parseProcessorTicks } from '@leastwise/secrets/linux/proc-text.ts'
 import type { IsolationLevel } from '../isolation/isolation-capabilities.ts'
 import { RESET_SIGNALS } from '../isolation/isolation-script.ts'
 import { childrenOf, type Processes } from './task-processes.ts'
@@ -23,6 +23,8 @@ export interface TaskProcess {
   readonly kind: 'package-manager' | 'program' | 'shell'
   readonly handles: (signal: NodeJS.Signals) => boolean
   readonly ignores: (signal: NodeJS.Signals) => boolean
+  /** Whether the process blocks the signal for longer than the start of a child or a thread takes. */
+  readonly keepsBlocked: (signal: NodeJS.Signals) => boolean
   /** Whether the process may be between fork and exec. Its signal handlers can still be those of its parent. */
   readonly mayBeStarting: boolean
   /** The child processes, oldest first. */
@@ -55,6 +57,14 @@ function childrenOfAllThreads(processes: Processes, pid: number): readonly numbe
   }
 }
 
+const isAsleep = (status: string): boolean => /^State:\s+S/m.test(status)
+
+/** A running process blocks all signals, even SIGVTALRM, for the moment in which it starts a child or a thread. */
+function isKeptBlocked(status: string, signal: NodeJS.Signals): boolean {
+  const mayBeBrief = blocksSignal(status, constants.signals.SIGVTALRM) && !isAsleep(status)
+  return !mayBeBrief && blocksSignal(status, constants.signals[signal])
+}
+
 function treesOf(
   processes: Processes,
   pids: readonly number[],
@@ -75,11 +85,12 @@ function treesOf(
     const mayBeStarting =
       [parentLine, ''].includes(line) &&
       childPids.length === 0 &&
-      !/^State:\s+S/m.test(status) &&
+      !isAsleep(status) &&
       parseProcessorTicks(processes.read(pid, 'stat') ?? '') < MAX_START_TICKS
     const handles = (signal: NodeJS.Signals): boolean => handlesSignal(status, constants.signals[signal])
     const ignores = (signal: NodeJS.Signals): boolean => ignoresSignal(status, constants.signals[signal])
-    return [{ pid, words, kind: kindOf(words), handles, ignores, mayBeStarting, children }]
+    const keepsBlocked = (signal: NodeJS.Signals): boolean => isKeptBlocked(status, signal)
+    return [{ pid, words, kind: kindOf(words), handles, ignores, keepsBlocked, mayBeStarting, children }]
   })
 }
 

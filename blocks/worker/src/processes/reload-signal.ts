@@ -39,11 +39,22 @@ const usesSecrets = (process: TaskProcess): boolean =>
   process.kind === 'program' && !LAUNCHERS.has(nameOf(process)) && !HELPERS.has(nameOf(process))
 
 /**
+ * Whether a process handles a signal, in either of two ways. Some daemons install no handler: they block the signal, and
+ * read it with signalfd(2), or with sigwait(3) in a thread. A launcher may block a signal and never read it. So a
+ * handler below a process counts more than its blocked signal.
+ */
+export function takesSignal(process: TaskProcess, signal: NodeJS.Signals): boolean {
+  if (process.handles(signal)) return true
+  if (!process.keepsBlocked(signal) || !usesSecrets(process)) return false
+  return !flatten(process.children).some((descendant) => descendant.handles(signal))
+}
+
+/**
  * Whether a process reloads on a signal. A handler in a shell does not prove that. Many shells handle the signal
  * together with SIGTERM, only to clean up before they end. Bash catches every signal once it has a trap on EXIT.
  */
 function reloads(process: TaskProcess, signal: NodeJS.Signals): boolean {
-  if (!process.handles(signal)) return false
+  if (!takesSignal(process, signal)) return false
   if (process.kind !== 'shell') return usesSecrets(process)
   const trap = trapOf(process, signal)
   // No trap was found in the script. A handler then counts as a reload only if the shell does not also catch SIGTERM.

@@ -1,9 +1,8 @@
 // Chooses the signal with which one process is asked to stop. A process gets the `stopSignal` of its program only if it
-// has a handler for it. Without one, SIGQUIT would dump the process's memory with its secrets, and SIGWINCH would do
-// nothing.
+// handles it. Otherwise SIGQUIT would dump the process's memory with its secrets, and SIGWINCH would do nothing.
 
 import type { TaskProcess } from './process-tree.ts'
-import { catchesOnlyForTraps } from './reload-signal.ts'
+import { catchesOnlyForTraps, takesSignal } from './reload-signal.ts'
 import { trapOf } from './shell-script.ts'
 
 /** A shell also catches signals without a trap. After such a SIGINT, bash would go on with its next command. */
@@ -15,7 +14,7 @@ function hasTrap(shell: TaskProcess, signal: NodeJS.Signals): boolean {
 
 /** Returns `stopSignal` if the process handles it, and otherwise SIGTERM. */
 export function chooseStopSignal(process: TaskProcess, stopSignal: NodeJS.Signals = 'SIGTERM'): NodeJS.Signals {
-  if (stopSignal === 'SIGTERM' || !process.handles(stopSignal)) return 'SIGTERM'
+  if (stopSignal === 'SIGTERM' || !takesSignal(process, stopSignal)) return 'SIGTERM'
   if (process.kind === 'program') return stopSignal
   // A package manager handles a signal only to pass it on.
   return process.kind === 'shell' && hasTrap(process, stopSignal) ? stopSignal : 'SIGTERM'

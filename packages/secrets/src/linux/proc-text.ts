@@ -154,6 +154,10 @@ function hasSignal(text: string, mask: RegExp, number: number): boolean {
 export const ignoresSignal = (text: string, number: number): boolean =>
   hasSignal(text, /^SigIgn:\s+([0-9a-f]{1,32})$/m, number)
 
+/** Whether the main thread of a process blocks a signal, from `/proc/PID/status`. */
+export const blocksSignal = (text: string, number: number): boolean =>
+  hasSignal(text, /^SigBlk:\s+([0-9a-f]{1,32})$/m, number)
+
 /**
  * Whether a process has a handler for a signal, according to `/proc/PID/status`. A signal that is ignored, as under
  * nohup(1), does not count. Neither does a blocked one: a shell blocks signals briefly while it starts a program, and

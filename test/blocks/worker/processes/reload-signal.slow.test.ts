@@ -15,6 +15,7 @@ it.each(['trap reload HUP', 'trap "save; exit" HUP', 'trap : HUP TERM'])(
       ...{ pid, children, kind: 'shell', words: ['sh', '-c', `${trap}; serve`] },
       handles: (signal) => signal === 'SIGHUP',
       ignores: () => false,
+      keepsBlocked: () => false,
       mayBeStarting: false,
     })
     const told: number[] = []
@@ -27,7 +28,7 @@ it.each(['trap reload HUP', 'trap "save; exit" HUP', 'trap : HUP TERM'])(
 it('a reload signal goes to a shell whose trap may end it, and not to a package manager with such an argument', () => {
   const processes = { ...systemProcesses, own: { pid: 2, users: [] }, kill: () => undefined }
   const isTold = (kind: TaskProcess['kind'], name: string): boolean => {
-    const facts = { pid: 10, children: [], ignores: () => false, mayBeStarting: false }
+    const facts = { pid: 10, children: [], ignores: () => false, keepsBlocked: () => false, mayBeStarting: false }
     const words = [name, '-c', 'trap "save; exit" HUP; serve']
     return tellPrograms(processes, [{ ...facts, kind, words, handles: (signal) => signal === 'SIGHUP' }], 'SIGHUP')
   }

@@ -54,7 +54,7 @@ it.each([
 ])('the child of the script %j counts as a background program: %s', (script, expected) => {
   const mock = (words: readonly string[], children: readonly TaskProcess[] = []): TaskProcess => ({
     ...{ pid: 0, words, children, kind: 'program', mayBeStarting: false },
-    ...{ handles: () => false, ignores: () => true },
+    ...{ handles: () => false, ignores: () => true, keepsBlocked: () => false },
   })
   const child = mock(['server'])
   expect(isInBackground(mock(['sh', '-c', script], [child]), child)).toBe(expected)

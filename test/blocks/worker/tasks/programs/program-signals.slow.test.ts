@@ -19,6 +19,13 @@ const DAEMON = `$| = 1;
   $SIG{$_} = sub { print "$_[0]\\n" } for qw(HUP USR1 USR2);
   $SIG{$_} = sub { select undef, undef, undef, 0.1; print "$_[0]\\n"; exit 0 } for split ' ', $ENV{STOPS};
   print "up\\n"; select undef, undef, undef, 0.02 while 1`
+/** It has no handler, and reads its blocked signals as a daemon with signalfd(2) does. */
+const BLOCKING_DAEMON = `$| = 1; use POSIX;
+  sigprocmask(SIG_BLOCK, POSIX::SigSet->new(SIGHUP, SIGQUIT, SIGTERM));
+  sub await { my $set = POSIX::SigSet->new; select undef, undef, undef, 0.02; sigpending($set); grep { $set->ismember($_) } @_ }
+  print "up\\n";
+  1 until await(SIGHUP); print "HUP\\n";
+  1 until @stops = await(SIGQUIT, SIGTERM); select undef, undef, undef, 0.1; print "@stops\\n"`
 const SCRIPT = 'perl -e "$DAEMON"; echo next command'
 /** It handles no signal, and answers each line. */
 const ECHO = 'echo up; cat; echo next command'
@@ -155,6 +162,32 @@ describe.each<IsolationLevel>(['namespace', 'uid', 'directory'])(
         expect(await program.wholeOutput()).toBe(`up\n${name}\n`)
       },
     )
+
+    it.for([
+      ['SIGQUIT', 3],
+      ['SIGTERM', 15],
+    ] as const)(
+      'a program that reads its blocked signals reloads, and stops on %s',
+      async ([stopSignal, number], context) => {
+        const program = await start(context, level, SCRIPT, { stopSignal, env: { DAEMON: BLOCKING_DAEMON } })
+        await program.prints('up\n')
+        program.send('SIGHUP')
+        await program.prints('up\nHUP\n')
+        program.send('SIGTERM')
+        expect(await program.wholeOutput()).toBe(`up\nHUP\n${number}\n`)
+      },
+    )
+
+    it('a launcher that only blocks signals does not keep them from its daemon', async (context) => {
+      const LAUNCHER = `use POSIX; exec 'perl', '-e', $ENV{DAEMON} unless fork;
+        sigprocmask(SIG_BLOCK, POSIX::SigSet->new(SIGHUP, SIGTERM)); wait`
+      const program = await start(context, level, 'exec perl -e "$LAUNCHER"', { env: { LAUNCHER } })
+      await program.prints('up\n')
+      program.send('SIGHUP')
+      await program.prints('up\nHUP\n')
+      program.send('SIGTERM')
+      expect(await program.wholeOutput()).toBe('up\nHUP\nTERM\n')
+    })
 
     it('a shell gets the stop signal only if it has a trap for it', requires('bash'), async (context) => {
       // Bash catches SIGINT while it waits for a command. It would go on if that command ended by another signal.
