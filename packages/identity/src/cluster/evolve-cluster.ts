@@ -3,9 +3,8 @@
 
 import { copyArgument, entriesOfMap, lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '@leastwise/base'
 import { EVICTION_LIST_LIFETIME_MS } from '../eviction/lists/list-codec.ts'
-import { roundUpToSecond } from '../eviction/live-certificates.ts'
 import type { ClusterEvent, EventOf } from './cluster-commands.ts'
-import { type Cluster, isEvictedFrom, issuingRootOf, lastExpiryOf } from './cluster-state.ts'
+import { type Cluster, isEvictedFrom, issuingRootOf, lastExpiryOf, lifetimeOf } from './cluster-state.ts'
 import { isRememberedAt } from './node-rules.ts'
 
 type ServerTrust = Cluster['trust']
@@ -37,11 +36,10 @@ function withCertificate(cluster: Cluster, { node, chain, certificate }: EventOf
   const validCertificates = knownCertificates.filter(({ notAfter }) => notAfter >= certificate.at)
   const certificates = [...validCertificates, copyArgument(certificate)]
   const confirmedRoot = knownNode?.confirmedRoot ?? ''
-  const lifetimeMs = roundUpToSecond(certificate.notAfter - certificate.at)
   return {
     ...cluster,
     nodes: withEntry(cluster.nodes, node.nodeId, { ...node, chain, certificates, confirmedRoot }),
-    longestLifetimeMs: Math.max(cluster.longestLifetimeMs, lifetimeMs),
+    longestLifetimeMs: Math.max(cluster.longestLifetimeMs, lifetimeOf(certificate)),
     lastExpiry: Math.max(cluster.lastExpiry, certificate.notAfter),
     lastIssuedAt: certificate.at,
   }

@@ -1,6 +1,6 @@
 // Signs the certificate of a node under the newest root. `decide-nodes.ts` decides whether the node may get it.
 
-import { checkArgument, equalBytes, formatHex, type Now, OBJECT, readField } from '@leastwise/base'
+import { checkArgument, equalBytes, formatHex, lookUpEntry, type Now, OBJECT, readField } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { parseCertificateChain } from '../certificate/chain.ts'
 import { type Csr, toCsr } from '../certificate/csr.ts'
@@ -17,6 +17,7 @@ import { type RootKeys, readKeys, withKey } from './cluster-keys.ts'
 import {
   type Cluster,
   issuingRootOf,
+  lifetimeOf,
   type NodeNames,
   nodeIn,
   type StoredCertificate,
@@ -28,7 +29,10 @@ import {
  * `verifyPeer` or `peerOf`.
  */
 export interface NodeCertificateGrant extends Omit<GrantInput, 'clusterId' | 'lifetimeMs'> {
-  /** The lifetime in milliseconds. It is at least 1 hour. The default is 90 days, also for a renewal. */
+  /**
+   * The lifetime in milliseconds. It is at least 1 hour. The default is 90 days, and for a renewal the lifetime of the
+   * node's last recorded certificate.
+   */
   readonly lifetimeMs?: number
   /** A field of a verified peer. A peer of another cluster is refused. */
   readonly clusterId?: string
@@ -40,16 +44,24 @@ export interface NodeCertificateGrant extends Omit<GrantInput, 'clusterId' | 'li
 
 type Issued = Pick<RecordCertificate, 'certificate' | 'chain'>
 
+/** A renewal keeps the lifetime. The record gives it, because the thief of a root chooses the times of a peer. */
+function defaultLifetimeFor({ nodes }: Cluster, grant: NodeCertificateGrant): number {
+  const isRenewal = shownIn(grant) !== null && typeof grant.nodeId === 'string'
+  const lastCertificate = isRenewal ? lookUpEntry(nodes, grant.nodeId)?.certificates.at(-1) : undefined
+  return lastCertificate === undefined ? DEFAULT_LIFETIME_MS : lifetimeOf(lastCertificate)
+}
+
 /** Returns a copy of the grant for `issueCertificate`, which checks its fields. */
-function completeGrant({ trust: { clusterId } }: Cluster, grant: NodeCertificateGrant): GrantInput {
+function completeGrant(cluster: Cluster, grant: NodeCertificateGrant): GrantInput {
   checkArgument('issueNodeCertificate', 'grant', grant, OBJECT)
+  const { clusterId } = cluster.trust
   if ((readField(grant, 'clusterId') ?? clusterId) !== clusterId)
     throw new IdentityError(
       'PEER_WRONG_CLUSTER',
       'the grant is for another cluster; verify the peer with cluster.trust',
     )
   const { nodeId, role } = grant
-  const lifetimeMs = readField(grant, 'lifetimeMs') ?? DEFAULT_LIFETIME_MS
+  const lifetimeMs = readField(grant, 'lifetimeMs') ?? defaultLifetimeFor(cluster, grant)
   return { ...grant, nodeId, role, zone: readField(grant, 'zone'), clusterId, lifetimeMs }
 }
 

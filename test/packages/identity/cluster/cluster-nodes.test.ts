@@ -67,6 +67,21 @@ describe('a renewal', () => {
     await expect(host.sign(peer)).rejects.toThrowCode('PEER_WRONG_CLUSTER')
   })
 
+  it('keeps the lifetime of the node, unless the grant has another', async () => {
+    const host = await PureHost.found()
+    const node = await host.join({ lifetimeMs: HOUR_MS })
+    const remainingMs = async () => (await host.verify(node.chain)).notAfter - host.now
+    for (const laterMs of [400, 999, 601]) {
+      host.now += HOUR_MS / 2 + laterMs
+      await host.renew(node)
+    }
+    expect(await remainingMs()).toBe(HOUR_MS)
+
+    node.chain = await host.certify({ ...(await host.verify(node.chain)), lifetimeMs: DAY_MS })
+    await host.renew(node)
+    expect(await remainingMs()).toBe(DAY_MS)
+  })
+
   it('is limited for each root', async () => {
     const host = await PureHost.found()
     const node = await host.join()
