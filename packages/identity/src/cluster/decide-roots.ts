@@ -36,7 +36,9 @@ export function decideFinish(cluster: Cluster, { now }: CommandOf<'finish-rotati
   if (!cluster.isRotating) return []
   if (cluster.nodes.size > 0 && !isCredibleTime(cluster, now))
     throw new IdentityError('ROTATION_INCOMPLETE', 'each node has expired by this time; check the clock')
-  if (now <= cluster.unrecordedUntil)
+  // Only the first root can have signed them, and `drop-root` may have ended it early.
+  const replacesFirstRoot = cluster.history.length === 2
+  if (replacesFirstRoot && now <= cluster.unrecordedUntil)
     throw new IdentityError(
       'ROTATION_INCOMPLETE',
       'certificates from before this registry may be valid; wait for unrecordedUntil',

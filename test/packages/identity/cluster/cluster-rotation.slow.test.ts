@@ -165,6 +165,14 @@ it('a cluster from before the registry keeps its certificates, and waits for the
   expect(host.finish()).toHaveLength(1)
 })
 
+it('no rotation waits for the certificates from before the registry once their root is dropped', async () => {
+  const host = await PureHost.enter(START + 30 * DAY_MS)
+  await host.rotate({ exposed: true })
+  host.dropRoot()
+  await host.rotate()
+  expect(host.finish()).toHaveLength(1)
+})
+
 describe('after a leak', () => {
   it('only a recorded certificate confirms or renews', async () => {
     const host = await PureHost.found()

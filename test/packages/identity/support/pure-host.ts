@@ -35,6 +35,15 @@ export class PureHost {
     return host
   }
 
+  /** Enters the registry with a root that has signed certificates before. */
+  static async enter(unrecordedUntil: number): Promise<PureHost> {
+    const host = new PureHost()
+    const { pem: root } = await id.selfSignedRoot(host.keys[0]!, host.ports)
+    const options = { ...host.ports, clusterId: host.clusterId, root, unrecordedUntil }
+    host.run(await id.issueRoot(initial, host.keys, options))
+    return host
+  }
+
   run(command: id.ClusterCommand): readonly id.ClusterEvent[] {
     const events = throughJson(decide(this.cluster, throughJson(command)))
     this.cluster = throughJson(events.reduce(evolve, this.cluster))
