@@ -4,7 +4,14 @@
 import { copyArgument, entriesOfMap, lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '@leastwise/base'
 import { EVICTION_LIST_LIFETIME_MS } from '../eviction/lists/list-codec.ts'
 import type { ClusterEvent, EventOf } from './cluster-commands.ts'
-import { type Cluster, isEvictedFrom, issuingRootOf, lastExpiryOf, lifetimeOf } from './cluster-state.ts'
+import {
+  type Cluster,
+  isCredibleTime,
+  isEvictedFrom,
+  issuingRootOf,
+  lastExpiryOf,
+  lifetimeOf,
+} from './cluster-state.ts'
 import { isRememberedAt } from './node-rules.ts'
 
 type ServerTrust = Cluster['trust']
@@ -36,8 +43,11 @@ function withCertificate(cluster: Cluster, { node, chain, certificate }: EventOf
   const validCertificates = knownCertificates.filter(({ notAfter }) => notAfter >= certificate.at)
   const certificates = [...validCertificates, copyArgument(certificate)]
   const confirmedRoot = knownNode?.confirmedRoot ?? ''
+  // In a backup whose certificates have all expired, `prune` does nothing. So the first renewal renumbers the lists.
+  const trust = isCredibleTime(cluster, certificate.at) ? cluster.trust : renumbered(cluster.trust, certificate.at)
   return {
     ...cluster,
+    trust,
     nodes: withEntry(cluster.nodes, node.nodeId, { ...node, chain, certificates, confirmedRoot }),
     longestLifetimeMs: Math.max(cluster.longestLifetimeMs, lifetimeOf(certificate)),
     lastExpiry: Math.max(cluster.lastExpiry, certificate.notAfter),

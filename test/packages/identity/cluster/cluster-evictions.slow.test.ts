@@ -131,6 +131,35 @@ describe('a node', () => {
     await expect(host.verify(evicted.chain, node.trust)).rejects.toThrowCode('PEER_EVICTED')
   })
 
+  it('takes the lists of a backup in which each certificate has expired, once it has renewed', async () => {
+    const host = await PureHost.found()
+    const node = await host.join({ lifetimeMs: HOUR_MS })
+    const backup = host.cluster
+    host.now += 0.75 * HOUR_MS
+    await host.renew(node)
+    host.evict(await host.join())
+    await host.take(node)
+    host.cluster = backup
+    host.now += 0.5 * HOUR_MS
+    expect(host.prune()).toEqual([])
+    await host.renew(node)
+    await host.take(node)
+    expect(node.trust.evictions.sequence).toBe(host.now)
+  })
+
+  it('takes the lists of a backup that has only certificates from before the registry, after a prune', async () => {
+    const host = await PureHost.enter(START + 30 * DAY_MS)
+    const backup = host.cluster
+    const node = await host.join()
+    host.evict(await host.join())
+    await host.take(node)
+    host.cluster = backup
+    host.now += HOUR_MS
+    host.prune()
+    await host.take(node)
+    expect(node.trust.evictions.sequence).toBe(host.now)
+  })
+
   it('accepts only a manager after a day without a list', async () => {
     const host = await PureHost.found()
     const { chain, trust } = await host.join({ role: 'manager' })
