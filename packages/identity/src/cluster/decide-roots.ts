@@ -54,13 +54,15 @@ export function decideFinish(cluster: Cluster, { now }: CommandOf<'finish-rotati
 
 /** The command names the root, so that a late repetition cannot end the next rotation. */
 export function decideDropRoot(cluster: Cluster, { root, now }: CommandOf<'drop-root'>): readonly ClusterEvent[] {
-  const { rootId } = issuingRootOf(cluster)
+  const { rootId, followsLeak } = issuingRootOf(cluster)
   const replacedRoots = cluster.history.slice(0, -1)
   if (!replacedRoots.some(({ certificate }) => certificate === root))
     throw new IdentityError(
       'ROTATION_NONE',
       'no rotation replaces this root; call issueRoot, and give cluster.trustBundle',
     )
-  const isDropped = root !== cluster.trustBundle
+  if (root !== replacedRoots.at(-1)?.certificate) return []
+  // If an ordinary finish has overtaken this command, the old service root is still there.
+  const isDropped = !cluster.isRotating && followsLeak
   return isDropped ? [] : [{ type: 'rotation-finished', rootId, followsLeak: true, at: now }]
 }

@@ -76,7 +76,8 @@ function withEviction(cluster: Cluster, { nodeId, evictions, at }: EventOf<'node
 
 function withoutOldRoot(cluster: Cluster, { rootId, followsLeak, at }: EventOf<'rotation-finished'>): Cluster {
   const root = issuingRootOf(cluster)
-  if (!cluster.isRotating || rootId !== root.rootId) return cluster
+  const revealsLeak = followsLeak && !root.followsLeak
+  if (rootId !== root.rootId || !(cluster.isRotating || revealsLeak)) return cluster
   // A machine that has not heard of the end accepts the old root until its list is stale. A clock that is behind must
   // not shorten that time.
   const listsEndAt = Math.ceil(Math.max(at, root.addedAt)) + EVICTION_LIST_LIFETIME_MS

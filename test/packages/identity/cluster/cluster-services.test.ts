@@ -68,6 +68,20 @@ describe('the old service root', () => {
     expect(id.parseCertificateChain((await host.service(node)).serviceRoots)).toHaveLength(1)
   })
 
+  it('ends with a drop-root that a finish has overtaken', async () => {
+    const host = await PureHost.found()
+    const node = await host.join()
+    const old = await host.service(node)
+    const oldRoot = host.cluster.trustBundle
+    await host.rotate()
+    await host.follow(node)
+    host.finish()
+    host.dropRoot(oldRoot)
+    await expect(verify(host, old, await host.service(node))).rejects.toThrowCode('PEER_UNTRUSTED')
+    expect(host.dropRoot(oldRoot)).toEqual([])
+    expect(host.events.reduce(id.clusterRegistry.evolve, host.cluster)).toEqual(host.cluster)
+  })
+
   it('stays during a long rotation, and ends at once with a leaked root', async () => {
     const host = await PureHost.found()
     const node = await host.join()
