@@ -1,10 +1,18 @@
 // Decides the commands that start and end a root rotation. Only `drop-root` may lock out a node that has not expired.
 
-import { copyArgument, formatHex, valuesOfMap } from '@leastwise/base'
+import { copyArgument, createMapSearch, formatHex } from '@leastwise/base'
 import { parseCertificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
 import type { AddRoot, ClusterEvent, CommandOf } from './cluster-commands.ts'
-import { type Cluster, type ClusterRoot, delaysRotation, isCredibleTime, issuingRootOf } from './cluster-state.ts'
+import {
+  type Cluster,
+  type ClusterRoot,
+  delaysRotation,
+  isCredibleTime,
+  issuingRootOf,
+  lastExpiryOf,
+  type StoredNode,
+} from './cluster-state.ts'
 
 /** Whether the nodes that trust `current` can follow to `root`. They cannot if it was signed for another cluster. */
 function isSuccessorOf(current: ClusterRoot, root: ClusterRoot): boolean {
@@ -31,6 +39,20 @@ export function decideAddRoot(cluster: Cluster, command: AddRoot): readonly Clus
   return [{ type: 'root-added', clusterId, position, root: copyArgument(root), unrecordedUntil }]
 }
 
+const searchesByRoot = new WeakMap<ClusterRoot, (nodes: Cluster['nodes']) => StoredNode | null>()
+
+/**
+ * Returns the node for which the rotation waits longest, if it waits for any. A host may try to finish after each poll,
+ * so only the first search for a root reads each node.
+ */
+function slowestNodeOf(cluster: Cluster): StoredNode | null {
+  const root = issuingRootOf(cluster)
+  const endOfWait = (node: StoredNode): number => (node.confirmedRoot === root.rootId ? 0 : lastExpiryOf(node))
+  const search = searchesByRoot.get(root) ?? createMapSearch(endOfWait)
+  searchesByRoot.set(root, search)
+  return search(cluster.nodes)
+}
+
 export function decideFinish(cluster: Cluster, { now }: CommandOf<'finish-rotation'>): readonly ClusterEvent[] {
   const { rootId, followsLeak } = issuingRootOf(cluster)
   if (!cluster.isRotating) return []
@@ -43,12 +65,12 @@ export function decideFinish(cluster: Cluster, { now }: CommandOf<'finish-rotati
       'ROTATION_INCOMPLETE',
       'certificates from before this registry may be valid; wait for unrecordedUntil',
     )
-  for (const node of valuesOfMap(cluster.nodes))
-    if (delaysRotation(cluster, node, now))
-      throw new IdentityError(
-        'ROTATION_INCOMPLETE',
-        `the node ${node.nodeId} has not confirmed the new root; let each node with delaysRotation in clusterNodes renew and poll, or evict it`,
-      )
+  const node = slowestNodeOf(cluster)
+  if (node !== null && delaysRotation(cluster, node, now))
+    throw new IdentityError(
+      'ROTATION_INCOMPLETE',
+      `the node ${node.nodeId} has not confirmed the new root; let each node with delaysRotation in clusterNodes renew and poll, or evict it`,
+    )
   return [{ type: 'rotation-finished', rootId, followsLeak, at: now }]
 }
 

@@ -68,11 +68,22 @@ it.each(commands)('$type reads one path of a cluster with 3,000 nodes and 3,000 
   expect(count).toBeLessThan(MAX_READS)
 })
 
-it('an early finish stops at the first node that it waits for', () => {
-  const count = readsOf(() => {
-    expect(() => decide(large, { type: 'finish-rotation', now: START })).toThrowCode('ROTATION_INCOMPLETE')
-  })
-  expect(count).toBeLessThan(MAX_READS)
+it('a finish after each confirmation reads one path, and waits for the last node', () => {
+  const finish = { type: 'finish-rotation', now: START } as const
+  const { rootId } = large.history.at(-1)!
+  const confirm = (cluster: id.Cluster, { nodeId }: id.ClusterNode) =>
+    evolve(cluster, { type: 'root-confirmed', nodeId, rootId })
+  const nodes = id.clusterNodes(large, { now: START })
+  let cluster = nodes.slice(0, -20).reduce(confirm, large)
+  expect(() => decide(cluster, finish)).toThrowCode('ROTATION_INCOMPLETE')
+  for (const lateNode of nodes.slice(-20)) {
+    const count = readsOf(() => {
+      expect(() => decide(cluster, finish)).toThrowCode('ROTATION_INCOMPLETE')
+    })
+    expect(count).toBeLessThan(MAX_READS)
+    cluster = confirm(cluster, lateNode)
+  }
+  expect(decide(cluster, finish)).toHaveLength(1)
 })
 
 it('verifyPeer looks an eviction up', async () => {
