@@ -257,9 +257,9 @@ class ReadCsr implements Omit<Csr, typeof csr> {
     return formatPem('CERTIFICATE REQUEST', this.der)
   }
 
-  /** It is false for an object that only inherits from a request, because that can replace `pem`. */
-  get [DERIVED_PEM](): boolean {
-    return ReadCsr.has(this)
+  /** It is null for an object that only inherits from a request, because that can replace `pem`. */
+  get [DERIVED_PEM](): object | null {
+    return ReadCsr.has(this) ? this : null
   }
 }
 
