@@ -40,8 +40,10 @@ function withCertificate(cluster: Cluster, { node, chain, certificate }: EventOf
   const knownCertificates = knownNode?.certificates ?? []
   if (knownCertificates.some(({ serial }) => serial === certificate.serial)) return cluster
 
-  const validCertificates = knownCertificates.filter(({ notAfter }) => notAfter >= certificate.at)
-  const certificates = [...validCertificates, copyArgument(certificate)]
+  // `confirm` and a CRL need each valid certificate. So one clock that is ahead must not be enough to forget one.
+  const expiredBefore = Math.min(certificate.at, knownCertificates.at(-1)?.at ?? 0)
+  const keptCertificates = knownCertificates.filter(({ notAfter }) => notAfter >= expiredBefore)
+  const certificates = [...keptCertificates, copyArgument(certificate)]
   const confirmedRoot = knownNode?.confirmedRoot ?? ''
   // In a backup whose certificates have all expired, `prune` does nothing. So the first renewal renumbers the lists.
   const trust = isCredibleTime(cluster, certificate.at) ? cluster.trust : renumbered(cluster.trust, certificate.at)

@@ -71,6 +71,19 @@ describe('an evicted node', () => {
     expect(await revokedSerials(host)).toEqual([[serialOf(node.chain)]])
   })
 
+  it('has a certificate in the CRL that a renewal whose clock was ahead took for expired', async () => {
+    const host = await PureHost.found()
+    const node = await host.join({ lifetimeMs: DAY_MS })
+    const firstSerial = serialOf(node.chain)
+    host.now += DAY_MS / 2
+    await host.renew(node)
+    host.now += 0.75 * DAY_MS
+    await host.renew(node)
+    host.now = START + DAY_MS / 2
+    host.evict(node)
+    expect((await revokedSerials(host))[0]).toContain(firstSerial)
+  })
+
   it('has each certificate in the CRL of each root', async () => {
     const host = await PureHost.found()
     const node = await host.join()

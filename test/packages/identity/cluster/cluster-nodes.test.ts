@@ -105,6 +105,7 @@ describe('a renewal', () => {
   it('forgets the expired certificates', async () => {
     const host = await PureHost.found()
     const { grant } = await host.join({ lifetimeMs: HOUR_MS })
+    await host.certify(grant)
     const { length } = JSON.stringify(host.cluster)
     for (let count = 0; count < 10; count += 1) {
       host.now += 2 * HOUR_MS
