@@ -3,8 +3,9 @@
 
 import { constants } from 'node:crypto'
 import { type ConnectionOptions, createSecureContext, type SecureContextOptions, type TlsOptions } from 'node:tls'
-import { checkArgument, STRING } from '@leastwise/base'
+import { checkArgument, readField, STRING } from '@leastwise/base'
 import { IdentityError } from '@leastwise/identity/errors.ts'
+import { isKnownEvictions } from '@leastwise/identity/eviction/known-evictions.ts'
 import { readKey } from '@leastwise/identity/node/given-key.ts'
 import { ALPN_PROTOCOLS } from '../connections/tls-rules.ts'
 import { type GivenManagerTrust, type ManagerTrust, managerCheck, readManagerTrust } from '../peers/manager-check.ts'
@@ -154,6 +155,7 @@ export function serverContextOptions(identity: TlsIdentityInput): TlsOptions {
  * has the role that `servername` stands for. Otherwise the connection fails with an error of {@link verifyPeer}.
  *
  * With `trust`, you can also require a `role`, a `zone` or a `nodeId`, refuse `evictions`, and add your own `authorize`.
+ * With `cluster.trust`, the server must chain to its `roots`.
  *
  * These checks run in each handshake, and no session is resumed. An open connection outlasts an eviction.
  *
@@ -200,9 +202,16 @@ export function clientContextOptions(
     throw new TypeError(
       'clientContextOptions: the identity has other roots than trust; give trust.roots as trustBundle',
     )
-  const checkServerIdentity = managerCheck({ trustBundle: context.ca, certificateChain: context.cert }, checks)
+  const ca = rootsOfTrust(trust) ?? context.ca
+  const checkServerIdentity = managerCheck({ trustBundle: ca, certificateChain: context.cert }, checks)
   const name = servername ?? defaultNameFor(checks, 'swarm-manager')
-  return { ...context, ...clientChecks(name, protocols), ...poolFor(checks), checkServerIdentity }
+  return { ...context, ca, ...clientChecks(name, protocols), ...poolFor(checks), checkServerIdentity }
+}
+
+/** The roots in the trust of a pure host count. An identity from before a rotation may still have a dropped root. */
+function rootsOfTrust(trust: GivenManagerTrust): string | null {
+  const roots = readField(trust, 'roots')
+  return typeof roots === 'string' && isKnownEvictions(readField(trust, 'evictions')) ? rootsForTls(roots) : null
 }
 
 /** No worker has the name of a manager, so that default would refuse each server that has the wanted role. */
@@ -236,7 +245,8 @@ export function anonymousContextOptions(
   protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
 ): ConnectionOptions {
   const checks = readManagerTrust('anonymousContextOptions', trust)
-  const ca = rootsForTls(trustBundle)
+  const givenRoots = rootsForTls(trustBundle)
+  const ca = rootsOfTrust(trust) ?? givenRoots
   const checkServerIdentity = managerCheck({ trustBundle: ca, certificateChain: null }, checks)
   const name = servername ?? defaultNameFor(checks, 'swarm-ca')
   return { ...PROTOCOLS, ca, ...clientChecks(name, protocols), ...poolFor(checks), checkServerIdentity }

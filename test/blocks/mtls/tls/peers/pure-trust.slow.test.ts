@@ -13,13 +13,13 @@ import { tempDir } from '../../../../support/temp-dir.ts'
 
 const host = await PureHost.found(Date.now())
 
-async function createMachine(role: Role) {
+async function createMachine(role: Role, issuer = host) {
   const key = node.createNodeKey()
   const nodeId = newId()
-  const certificateChain = await host.certify({ nodeId, role }, await createCsr(key))
+  const certificateChain = await issuer.certify({ nodeId, role }, await createCsr(key))
   return {
     nodeId,
-    tls: { privateKey: node.exportPrivateKey(key), certificateChain, trustBundle: host.cluster.trust.roots },
+    tls: { privateKey: node.exportPrivateKey(key), certificateChain, trustBundle: issuer.cluster.trust.roots },
   }
 }
 
@@ -89,6 +89,22 @@ it('a client refuses a trust with other roots than its own, and a damaged one', 
     node.clientContextOptions(worker.tls, undefined, { ...observer.trust, ...change })
   expect(optionsFor({ roots: '' })).toThrow('trust.roots')
   expect(optionsFor({ evictions: { ...observer.trust.evictions, entries: [{}] } })).toThrow(TypeError)
+})
+
+it('a client refuses a root that the trust of the server has dropped, although its identity still has it', async () => {
+  const leaked = await PureHost.found(Date.now())
+  const old = await createMachine('manager', leaked)
+  await leaked.rotate({ exposed: true })
+  const fresh = await createMachine('manager', leaked)
+  leaked.dropRoot()
+  const { trust } = leaked.cluster
+  for (const client of [
+    node.clientContextOptions(fresh.tls, 'swarm-manager', trust),
+    node.anonymousContextOptions(fresh.tls.trustBundle, 'swarm-manager', trust),
+  ]) {
+    expect(await exchange(node.serverContextOptions(fresh.tls), client)).toBe('ok')
+    expect(await exchange(node.serverContextOptions(old.tls), client)).toBe('SELF_SIGNED_CERT_IN_CHAIN')
+  }
 })
 
 it('openService reads the evictions as JSON', async () => {
