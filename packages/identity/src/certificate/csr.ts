@@ -221,47 +221,51 @@ function skipAttributes(reader: DerReader): void {
   ascend(reader, afterAll)
 }
 
-/** This is a class because creating an object literal with a getter takes as long as parsing the CSR. */
-class ReadCsr implements Omit<Csr, typeof csr> {
-  readonly der: Uint8Array<ArrayBuffer>
-  readonly publicKey: Uint8Array<ArrayBuffer>
-  readonly keyBits: Uint8Array<ArrayBuffer>
-  readonly keyType: NodeKeyType
-  readonly signatureAlgorithm: SignatureAlgorithm
-  readonly tbs: Uint8Array<ArrayBuffer>
-  readonly signature: Uint8Array<ArrayBuffer>
-  readonly #isParsed = true
+/**
+ * This is a class because creating an object literal with a getter takes as long as parsing the CSR. A bundler keeps
+ * each class that has a computed key, so a pure call makes it.
+ */
+const ReadCsr = /* @__PURE__ */ (() =>
+  class implements Omit<Csr, typeof csr> {
+    readonly der: Uint8Array<ArrayBuffer>
+    readonly publicKey: Uint8Array<ArrayBuffer>
+    readonly keyBits: Uint8Array<ArrayBuffer>
+    readonly keyType: NodeKeyType
+    readonly signatureAlgorithm: SignatureAlgorithm
+    readonly tbs: Uint8Array<ArrayBuffer>
+    readonly signature: Uint8Array<ArrayBuffer>
+    readonly #isParsed = true
 
-  /** Unlike `instanceof`, this is false for a copy that has kept the prototype. */
-  static has(value: unknown): boolean {
-    return typeof value === 'object' && value !== null && #isParsed in value
-  }
+    /** Unlike `instanceof`, this is false for a copy that has kept the prototype. */
+    static has(value: unknown): boolean {
+      return typeof value === 'object' && value !== null && #isParsed in value
+    }
 
-  constructor(
-    der: Uint8Array<ArrayBuffer>,
-    { keyType, start, bitsAt, end }: PublicKeyPlace & { readonly keyType: NodeKeyType },
-    signatureAlgorithm: SignatureAlgorithm,
-    tbs: Uint8Array<ArrayBuffer>,
-    signature: Uint8Array<ArrayBuffer>,
-  ) {
-    this.der = der
-    this.publicKey = der.subarray(start, end)
-    this.keyBits = der.subarray(bitsAt, end)
-    this.keyType = keyType
-    this.signatureAlgorithm = signatureAlgorithm
-    this.tbs = tbs
-    this.signature = signature
-  }
+    constructor(
+      der: Uint8Array<ArrayBuffer>,
+      { keyType, start, bitsAt, end }: PublicKeyPlace & { readonly keyType: NodeKeyType },
+      signatureAlgorithm: SignatureAlgorithm,
+      tbs: Uint8Array<ArrayBuffer>,
+      signature: Uint8Array<ArrayBuffer>,
+    ) {
+      this.der = der
+      this.publicKey = der.subarray(start, end)
+      this.keyBits = der.subarray(bitsAt, end)
+      this.keyType = keyType
+      this.signatureAlgorithm = signatureAlgorithm
+      this.tbs = tbs
+      this.signature = signature
+    }
 
-  get pem(): string {
-    return formatPem('CERTIFICATE REQUEST', this.der)
-  }
+    get pem(): string {
+      return formatPem('CERTIFICATE REQUEST', this.der)
+    }
 
-  /** It is null for an object that only inherits from a request, because that can replace `pem`. */
-  get [DERIVED_PEM](): object | null {
-    return ReadCsr.has(this) ? this : null
-  }
-}
+    /** It is null for an object that only inherits from a request, because that can replace `pem`. */
+    get [DERIVED_PEM](): object | null {
+      return ReadCsr.has(this) ? this : null
+    }
+  })()
 
 /** Returns a request of this parser unchanged. Any other object is parsed again, as `given-object.ts` explains. */
 export function toCsr(givenCsr: Csr | X509Input): Csr {
