@@ -1,4 +1,4 @@
-import { encodeElement } from '../../packages/identity/src/encoding/der/writer.ts'
+import { encodeElement } from '../../packages/identity/src/der/writer.ts'
 import type { Dice } from '../support/dice.ts'
 
 /** What a mutation draws from. */

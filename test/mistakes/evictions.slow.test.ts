@@ -1,6 +1,6 @@
 import * as identity from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
-import { createCrl } from '../../blocks/membership/src/eviction/crl.ts'
+import { createCrl } from '../../blocks/membership/src/eviction/crl-from-evictions.ts'
 import {
   isNodeEvicted,
   isSerialEvicted,

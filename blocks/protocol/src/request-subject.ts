@@ -5,8 +5,8 @@
 // - `returns NODE TIME LINKS;`: an expired node asks for a certificate (`return-request.ts`).
 
 import type { Csr } from '@leastwise/identity/certificate/csr.ts'
-import { SET } from '@leastwise/identity/encoding/der/tags.ts'
-import { encodeElement, encodeSequence } from '@leastwise/identity/encoding/der/writer.ts'
+import { SET } from '@leastwise/identity/der/tags.ts'
+import { encodeElement, encodeSequence } from '@leastwise/identity/der/writer.ts'
 
 /** The DER of the object identifier 2.5.4.3, which marks a common name (CN). */
 const COMMON_NAME = /* @__PURE__ */ Uint8Array.of(0x06, 0x03, 0x55, 0x04, 0x03)

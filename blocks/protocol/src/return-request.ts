@@ -1,9 +1,9 @@
 // The request of a node whose certificate has expired. TLS cannot identify that node, so the request itself names it, and
-// carries key links: signatures by which each of its keys has named the next. `ca/nodes/renew-for-application.ts` verifies them.
+// carries key links: signatures by which each of its keys has named the next. `ca/nodes/renew-returning-worker.ts` verifies them.
 
 import { RETURN_CLAIM } from '@leastwise/base'
 import { type Csr, signCsr } from '@leastwise/identity/certificate/csr.ts'
-import { UTF8_STRING } from '@leastwise/identity/encoding/der/tags.ts'
+import { UTF8_STRING } from '@leastwise/identity/der/tags.ts'
 import type { Signer } from '@leastwise/identity/ports.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 

@@ -3,7 +3,7 @@
 // subject, so that it travels through the application's route for renewals.
 
 import { type Csr, signCsr } from '@leastwise/identity/certificate/csr.ts'
-import { PRINTABLE_STRING } from '@leastwise/identity/encoding/der/tags.ts'
+import { PRINTABLE_STRING } from '@leastwise/identity/der/tags.ts'
 import type { Signer } from '@leastwise/identity/ports.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 

@@ -6,6 +6,7 @@ import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certifi
 import { type Certificate, parseCertificate } from '../../../packages/identity/src/certificate/certificate.ts'
 import { parseCertificateChain } from '../../../packages/identity/src/certificate/chain.ts'
 import { parseCsr, verifyCsr } from '../../../packages/identity/src/certificate/csr.ts'
+import { pemInFile } from '../../../packages/identity/src/certificate/pem-file.ts'
 import { parseTrustBundle } from '../../../packages/identity/src/certificate/trust-bundle.ts'
 import {
   encodeElement,
@@ -14,8 +15,7 @@ import {
   encodeSequence,
   encodeSigned,
   encodeText,
-} from '../../../packages/identity/src/encoding/der/writer.ts'
-import { pemInFile } from '../../../packages/identity/src/encoding/pem-file.ts'
+} from '../../../packages/identity/src/der/writer.ts'
 import { systemVerifier as verifier } from '../../../packages/identity/src/node/signer.ts'
 import { verifyPathSync } from '../../../packages/identity/src/verifying/verify-path.ts'
 import { verifyPeerSync } from '../../../packages/identity/src/verifying/verify-peer.ts'

@@ -55,9 +55,10 @@ export type { GrpcConnector, GrpcCredentials } from '@leastwise/mtls/tls/connect
 export type { CertificatesInput, TlsIdentityInput } from '@leastwise/mtls/tls/options/given-identity.ts'
 export type { DialSettings } from '@leastwise/mtls/tls/options/stock-settings.ts'
 export type { AlpnProtocol, ManagerServerName, TlsIdentity } from '@leastwise/mtls/tls/options/tls-options.ts'
+export { createPeerGate, type PeerGate, type PeerGateOptions } from '@leastwise/mtls/tls/peers/eviction-gate.ts'
 export type { ManagerTrust } from '@leastwise/mtls/tls/peers/manager-check.ts'
-export { createPeerGate, type PeerGate, type PeerGateOptions } from '@leastwise/mtls/tls/peers/peer-gate.ts'
 export type { PeerTrust } from '@leastwise/mtls/tls/peers/peer-of.ts'
+export type { DrainOptions, DrainReport } from '@leastwise/mtls/tls/renewal/drain-old-connections.ts'
 export { hotTls } from '@leastwise/mtls/tls/renewal/hot-tls.ts'
 export type {
   DialOptions,
@@ -67,7 +68,6 @@ export type {
   SwappablePool,
   SwappableServer,
 } from '@leastwise/mtls/tls/renewal/hot-tls-types.ts'
-export type { DrainOptions, DrainReport } from '@leastwise/mtls/tls/renewal/live-connections.ts'
 export {
   type GrpcCall,
   type GrpcInjector,

@@ -15,7 +15,7 @@ import { COMMON_NAME, ORGANIZATION, ORGANIZATIONAL_UNIT } from '@leastwise/ident
 import { roleName } from '@leastwise/identity/certificate/names/node-identity.ts'
 import { MILLISECONDS } from '@leastwise/identity/certificate/option-rules.ts'
 import type { Validity } from '@leastwise/identity/certificate/validity.ts'
-import { encodeSequence, encodeUnsigned, TRUE } from '@leastwise/identity/encoding/der/writer.ts'
+import { encodeSequence, encodeUnsigned, TRUE } from '@leastwise/identity/der/writer.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { askedValidity, checkGrant, type Grant } from '@leastwise/identity/issuing/grant.ts'
 import { type OperatorGrant, operatorValidity } from '@leastwise/membership/operator/issue-operator.ts'

@@ -1,5 +1,5 @@
 import { isDnsName } from '@leastwise/identity/certificate/names/certified-names.ts'
-import { parseIpAddress } from '@leastwise/identity/encoding/ip-address.ts'
+import { parseIpAddress } from '@leastwise/identity/certificate/names/ip-address.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 
 declare const cfsslUrl: unique symbol

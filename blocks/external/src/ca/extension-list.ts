@@ -1,8 +1,8 @@
 import type { Certificate } from '@leastwise/identity/certificate/certificate.ts'
 import { SUBJECT_ALT_NAME } from '@leastwise/identity/certificate/extensions.ts'
-import { enter, openDer, type Refusal, readContent, skipAny } from '@leastwise/identity/encoding/der/reader.ts'
-import { explicit, OCTET_STRING, SEQUENCE } from '@leastwise/identity/encoding/der/tags.ts'
-import { readDefaultFalse, readOid } from '@leastwise/identity/encoding/der/values.ts'
+import { enter, openDer, type Refusal, readContent, skipAny } from '@leastwise/identity/der/reader.ts'
+import { explicit, OCTET_STRING, SEQUENCE } from '@leastwise/identity/der/tags.ts'
+import { readDefaultFalse, readOid } from '@leastwise/identity/der/values.ts'
 
 /** One extension of a certificate, with its value not decoded. */
 export interface ListedExtension {

@@ -20,16 +20,11 @@ import {
 import { type Csr, createCsr, toCsr, verifyCsr } from '@leastwise/identity/certificate/csr.ts'
 import { maySign } from '@leastwise/identity/certificate/issuer-rules.ts'
 import { LIST, MILLISECONDS, ROOTS, SIGNAL } from '@leastwise/identity/certificate/option-rules.ts'
+import { formatPem } from '@leastwise/identity/certificate/pem.ts'
 import type { Validity } from '@leastwise/identity/certificate/validity.ts'
+import { explicit } from '@leastwise/identity/der/tags.ts'
+import { encodeBitString, encodeElement, encodeSequence, encodeUnsigned } from '@leastwise/identity/der/writer.ts'
 import { inWords } from '@leastwise/identity/duration.ts'
-import { explicit } from '@leastwise/identity/encoding/der/tags.ts'
-import {
-  encodeBitString,
-  encodeElement,
-  encodeSequence,
-  encodeUnsigned,
-} from '@leastwise/identity/encoding/der/writer.ts'
-import { formatPem } from '@leastwise/identity/encoding/pem.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { askedValidity, type Grant } from '@leastwise/identity/issuing/grant.ts'
 import type { SignatureVerifier, Signer } from '@leastwise/identity/ports.ts'

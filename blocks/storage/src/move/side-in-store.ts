@@ -9,7 +9,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { inSlices } from '@leastwise/base/node/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
-import { retiredKeyAfterMove } from '../state/in-store/key-pair.ts'
+import { retiredKeyAfterMove } from '../state/in-store/change-unlock-key.ts'
 import { encodeMarker, markerIn } from '../state/records/move-marker.ts'
 import { damaged } from '../state/records/state-file-codec.ts'
 import { isSnapshot, openRecord, type Position, sealEvents, sealSnapshot } from '../state/records/store-records.ts'

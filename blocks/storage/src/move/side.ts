@@ -10,7 +10,7 @@ export interface Content {
   readonly records: readonly (readonly unknown[])[]
   /** The authenticated id of a state in a store. A file has none. */
   readonly id: string | null
-  /** The unlock key that no opening may bring back to the target. Only a store has one. See `key-pair.ts`. */
+  /** The unlock key that no opening may bring back to the target. Only a store has one. See `change-unlock-key.ts`. */
   readonly retiredKey?: string | undefined
 }
 

@@ -12,10 +12,10 @@ import {
   peekTag,
   readContent,
   skipElement,
-} from '../encoding/der/reader.ts'
-import { INTEGER, OBJECT_IDENTIFIER, SEQUENCE } from '../encoding/der/tags.ts'
-import { readInteger, skipBitString } from '../encoding/der/values.ts'
-import { elementLength, encodeElement, encodeOid, encodeSequence, writeHeader } from '../encoding/der/writer.ts'
+} from '../der/reader.ts'
+import { INTEGER, OBJECT_IDENTIFIER, SEQUENCE } from '../der/tags.ts'
+import { readInteger, skipBitString } from '../der/values.ts'
+import { elementLength, encodeElement, encodeOid, encodeSequence, writeHeader } from '../der/writer.ts'
 import { IdentityError, type IdentityErrorCode } from '../errors.ts'
 import { type KeyType, MAX_RSA_BYTES, MIN_RSA_BYTES, type SignatureAlgorithm } from '../key-types.ts'
 

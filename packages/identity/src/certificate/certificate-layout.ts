@@ -11,9 +11,9 @@ import {
   peekTag,
   type Refusal,
   skipElement,
-} from '../encoding/der/reader.ts'
-import { explicit, INTEGER, SEQUENCE } from '../encoding/der/tags.ts'
-import { readSmallInteger, readTime, skipBitString, skipInteger } from '../encoding/der/values.ts'
+} from '../der/reader.ts'
+import { explicit, INTEGER, SEQUENCE } from '../der/tags.ts'
+import { readSmallInteger, readTime, skipBitString, skipInteger } from '../der/values.ts'
 import type { SignatureAlgorithm } from '../key-types.ts'
 import { encodeSignatureAlgorithm, type PublicKeyPlace, readSignatureAlgorithm, skipPublicKey } from './algorithms.ts'
 import { type ExtensionsLayout, readExtensions } from './extensions-layout.ts'

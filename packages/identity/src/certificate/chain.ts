@@ -1,9 +1,9 @@
 import { checkShape } from '@leastwise/base'
-import type { Refusal } from '../encoding/der/reader.ts'
-import { parsePem, pemBytes } from '../encoding/pem.ts'
+import type { Refusal } from '../der/reader.ts'
 import { IdentityError } from '../errors.ts'
 import { type Certificate, MAX_CERTIFICATE_BYTES, readCertificate, withFields } from './certificate.ts'
 import { pemSizeOf } from './document.ts'
+import { parsePem, pemBytes } from './pem.ts'
 
 /** The maximum length of a presented chain: a leaf, an intermediate, and a cross-signed root during a rotation. */
 export const MAX_CHAIN_CERTIFICATES = 3

@@ -15,12 +15,10 @@ import {
   skipAny,
   skipContent,
   skipList,
-} from '../encoding/der/reader.ts'
-import { explicit, IA5_STRING, PRINTABLE_STRING, SEQUENCE, SET, UTF8_STRING } from '../encoding/der/tags.ts'
-import { readSmallInteger, skipBitString, skipOid } from '../encoding/der/values.ts'
-import { encodeElement, encodeSequence, encodeSigned, encodeUnsigned } from '../encoding/der/writer.ts'
-import { formatPem } from '../encoding/pem.ts'
-import { isX509Input, parseGiven, type X509Input } from '../encoding/pem-file.ts'
+} from '../der/reader.ts'
+import { explicit, IA5_STRING, PRINTABLE_STRING, SEQUENCE, SET, UTF8_STRING } from '../der/tags.ts'
+import { readSmallInteger, skipBitString, skipOid } from '../der/values.ts'
+import { encodeElement, encodeSequence, encodeSigned, encodeUnsigned } from '../der/writer.ts'
 import { IdentityError } from '../errors.ts'
 import type { NodeKeyType, SignatureAlgorithm } from '../key-types.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'
@@ -36,6 +34,8 @@ import { type DerText, readDocument } from './document.ts'
 import { checkFields, derIn } from './given-object.ts'
 import { skipText } from './names/name.ts'
 import { SIGNER } from './option-rules.ts'
+import { formatPem } from './pem.ts'
+import { isX509Input, parseGiven, type X509Input } from './pem-file.ts'
 import { webVerifier } from './web-verifier.ts'
 
 declare const csr: unique symbol

@@ -1,32 +1,8 @@
 // Validates the extensions of a certificate (RFC 5280 section 4.2), and notes where their values lie.
 
-import {
-  ascend,
-  type DerReader,
-  descend,
-  fault,
-  peekTag,
-  skipAny,
-  skipContent,
-  skipList,
-} from '../encoding/der/reader.ts'
-import {
-  BOOLEAN,
-  explicit,
-  INTEGER,
-  implicit,
-  OBJECT_IDENTIFIER,
-  OCTET_STRING,
-  SEQUENCE,
-} from '../encoding/der/tags.ts'
-import {
-  formatOid,
-  readDefaultFalse,
-  readNamedBits,
-  readSmallInteger,
-  skipBits,
-  skipOid,
-} from '../encoding/der/values.ts'
+import { ascend, type DerReader, descend, fault, peekTag, skipAny, skipContent, skipList } from '../der/reader.ts'
+import { BOOLEAN, explicit, INTEGER, implicit, OBJECT_IDENTIFIER, OCTET_STRING, SEQUENCE } from '../der/tags.ts'
+import { formatOid, readDefaultFalse, readNamedBits, readSmallInteger, skipBits, skipOid } from '../der/values.ts'
 import type { Extensions, KeyUsage } from './extensions.ts'
 import { skipAltName } from './names/alt-names.ts'
 import { type NameConstraints, readNameConstraints } from './names/name-constraints.ts'

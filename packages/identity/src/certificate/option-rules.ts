@@ -1,9 +1,9 @@
 // The rules of `readOptions` for the values that several calls of this package take.
 
 import { having, isBytes, isZoneName, numberRule, type Rule, tagOf, textRule } from '@leastwise/base'
-import { isX509Input } from '../encoding/pem-file.ts'
 import { isClusterId, isNodeId } from './names/node-identity.ts'
 import { isSpiffeId, isTrustDomain } from './names/spiffe-id.ts'
+import { isX509Input } from './pem-file.ts'
 
 export const ROLE: Rule = textRule(
   "'worker' or 'manager' (to tell your services apart, give each a zone)",

@@ -1,10 +1,10 @@
 // The public parsers, which also read untidy files. Each wraps a strict parser of the same name. That accepts PEM only
 // in its canonical form, so that its caller may store or compare the text.
 
-import { parseGiven, type X509Input } from '../encoding/pem-file.ts'
 import { type Certificate, parseCertificate as strictCertificate } from './certificate.ts'
 import { parseCertificateChain as strictChain } from './chain.ts'
 import { type Csr, parseCsr as strictCsr } from './csr.ts'
+import { parseGiven, type X509Input } from './pem-file.ts'
 import { parseTrustBundle as strictBundle, type TrustBundle } from './trust-bundle.ts'
 
 /**

@@ -2,15 +2,15 @@
 // checks say that the roots are usable, and not that they are the right ones: the digest in a join token proves that.
 
 import { equalBytes, isVerified, readPureOptions, VERIFIER } from '@leastwise/base'
+import type { Refusal } from '../der/reader.ts'
 import { atTime } from '../duration.ts'
-import type { Refusal } from '../encoding/der/reader.ts'
-import { parsePem, pemBytes } from '../encoding/pem.ts'
-import { parseGiven } from '../encoding/pem-file.ts'
 import { IdentityError } from '../errors.ts'
 import type { SignatureVerifier } from '../ports.ts'
 import { type Certificate, couldSign, MAX_CERTIFICATE_BYTES, readCertificate, toCertificates } from './certificate.ts'
 import { isSelfIssued, rootProblem, SIGN_ROOT_AGAIN } from './issuer-rules.ts'
 import { TIME } from './option-rules.ts'
+import { parsePem, pemBytes } from './pem.ts'
+import { parseGiven } from './pem-file.ts'
 import { isWithin } from './validity.ts'
 
 /** The root certificates that a cluster trusts, parsed and as PEM. */

@@ -4,7 +4,7 @@ import { checkArgument, equalBytes, formatHex, lookUpEntry, type Now, OBJECT, re
 import type { Certificate } from '../certificate/certificate.ts'
 import { parseCertificateChain } from '../certificate/chain.ts'
 import { type Csr, toCsr } from '../certificate/csr.ts'
-import type { X509Input } from '../encoding/pem-file.ts'
+import type { X509Input } from '../certificate/pem-file.ts'
 import { IdentityError } from '../errors.ts'
 import { isInFirstHalf } from '../eviction/live-certificates.ts'
 import { openAuthority } from '../issuing/authority.ts'

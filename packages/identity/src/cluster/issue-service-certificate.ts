@@ -4,7 +4,7 @@
 import { limit, type Now, numberRule, type Rules, readField, readOptions } from '@leastwise/base'
 import { type Csr, toCsr } from '../certificate/csr.ts'
 import { NODE_ID } from '../certificate/option-rules.ts'
-import type { X509Input } from '../encoding/pem-file.ts'
+import type { X509Input } from '../certificate/pem-file.ts'
 import { IdentityError } from '../errors.ts'
 import { openAuthority } from '../issuing/authority.ts'
 import { type IssueOptions, readIssueOptions } from '../issuing/issue-node.ts'

@@ -10,7 +10,7 @@ import { CA_NAME, nodeDomain, nodeNames } from '../certificate/names/node-names.
 import type { SpiffeId } from '../certificate/names/spiffe-id.ts'
 import type { Zone } from '../certificate/names/zone.ts'
 import type { Validity } from '../certificate/validity.ts'
-import { explicit, SEQUENCE } from '../encoding/der/tags.ts'
+import { explicit, SEQUENCE } from '../der/tags.ts'
 import {
   allocate,
   elementLength,
@@ -22,7 +22,7 @@ import {
   writeBytes,
   writeHeader,
   writeText,
-} from '../encoding/der/writer.ts'
+} from '../der/writer.ts'
 import { IdentityError } from '../errors.ts'
 import type { NodeKeyType } from '../key-types.ts'
 import { isNamePermitted } from '../verifying/name-constraints-match.ts'

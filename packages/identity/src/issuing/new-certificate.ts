@@ -13,7 +13,7 @@ import {
   SUBJECT_KEY_ID,
 } from '../certificate/extensions.ts'
 import type { Validity } from '../certificate/validity.ts'
-import { BIT_STRING, explicit } from '../encoding/der/tags.ts'
+import { BIT_STRING, explicit } from '../der/tags.ts'
 import {
   encodeElement,
   encodeOctets,
@@ -23,7 +23,7 @@ import {
   encodeTime,
   encodeUnsigned,
   TRUE,
-} from '../encoding/der/writer.ts'
+} from '../der/writer.ts'
 import { IdentityError } from '../errors.ts'
 import type { RandomSource, Signer } from '../ports.ts'
 

@@ -1,6 +1,6 @@
 import { ANYTHING, having, type Rules, readOptions, tagOf, toBytes } from '@leastwise/base'
 import { encodeEcdsaSignature, skipPublicKey } from '../certificate/algorithms.ts'
-import { finish, openDer } from '../encoding/der/reader.ts'
+import { finish, openDer } from '../der/reader.ts'
 import { IdentityError } from '../errors.ts'
 import { CURVES, type KeyType, MAX_RSA_BYTES, MIN_RSA_BYTES } from '../key-types.ts'
 import type { Signer } from '../ports.ts'

@@ -3,7 +3,7 @@
 import { createPrivateKey, KeyObject, type webcrypto } from 'node:crypto'
 import { types } from 'node:util'
 import { isBytes } from '@leastwise/base'
-import { readPem } from '../encoding/pem-file.ts'
+import { readPem } from '../certificate/pem-file.ts'
 import { IdentityError } from '../errors.ts'
 import { keyOfSigner, type LocalSigner, openPrivateKey, signerOfKey } from './signer.ts'
 

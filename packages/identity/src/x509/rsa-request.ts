@@ -1,8 +1,8 @@
 import { canSign, readSignatureAlgorithm, skipPublicKey } from '../certificate/algorithms.ts'
 import { CSR_DOCUMENT, type Csr } from '../certificate/csr.ts'
-import { descend, openDer, skipElement } from '../encoding/der/reader.ts'
-import { SEQUENCE } from '../encoding/der/tags.ts'
-import { formatPem } from '../encoding/pem.ts'
+import { formatPem } from '../certificate/pem.ts'
+import { descend, openDer, skipElement } from '../der/reader.ts'
+import { SEQUENCE } from '../der/tags.ts'
 import { IdentityError } from '../errors.ts'
 
 /** The fields of a {@link Csr}. Its declared `keyType` has only the keys of a manager's nodes. */

@@ -1,8 +1,8 @@
 import { checkShape } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import type { Csr } from '../certificate/csr.ts'
-import { firstPemBlock } from '../encoding/pem-file.ts'
-import { Pkcs10CertificateRequest, X509Certificate, X509Crl } from './door.ts'
+import { firstPemBlock } from '../certificate/pem-file.ts'
+import { Pkcs10CertificateRequest, X509Certificate, X509Crl } from './load-library.ts'
 
 /**
  * Returns a certificate as an object of `@peculiar/x509`.

@@ -8,13 +8,8 @@ import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
 import { issueOperatorCertificate } from '../../../../blocks/membership/src/operator/issue-operator.ts'
 import { encodeSignatureAlgorithm } from '../../../../packages/identity/src/certificate/algorithms.ts'
 import { BASIC_CONSTRAINTS } from '../../../../packages/identity/src/certificate/extensions.ts'
-import { explicit } from '../../../../packages/identity/src/encoding/der/tags.ts'
-import {
-  encodeElement,
-  encodeSequence,
-  encodeSigned,
-  TRUE,
-} from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import { encodeElement, encodeSequence, encodeSigned, TRUE } from '../../../../packages/identity/src/der/writer.ts'
 import { encodeCritical, encodeExtension } from '../../../../packages/identity/src/issuing/new-certificate.ts'
 
 const ports = { ...systemPorts, now: Date.now() }

@@ -6,7 +6,7 @@ import * as identity from 'leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { encodeCfsslRequest } from '../../../../blocks/external/src/ca/cfssl-request.ts'
 import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
-import { createCrl } from '../../../../blocks/membership/src/eviction/crl.ts'
+import { createCrl } from '../../../../blocks/membership/src/eviction/crl-from-evictions.ts'
 import {
   emptyEvictionSet,
   isNodeEvicted,

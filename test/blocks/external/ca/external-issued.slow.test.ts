@@ -19,7 +19,7 @@ import { decodeCfsslAnswer } from '../../../../blocks/external/src/ca/cfssl-answ
 import { encodeCfsslRequest, encodeCrossSignRequest } from '../../../../blocks/external/src/ca/cfssl-request.ts'
 import { verifyCrossSigned } from '../../../../blocks/external/src/ca/verify-cross-signed.ts'
 import { ISSUED_TOLERANCE_MS, verifyIssued } from '../../../../blocks/external/src/ca/verify-issued.ts'
-import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import { MAX_BACKDATE_MS, MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
 import {
   authorityKeyId,

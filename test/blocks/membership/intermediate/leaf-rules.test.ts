@@ -2,8 +2,8 @@ import { createNodeKey, openSigner, systemVerifier } from 'leastwise/identity/no
 import { parseCertificate } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { SERVER_AUTH } from '../../../../packages/identity/src/certificate/extensions.ts'
-import { explicit } from '../../../../packages/identity/src/encoding/der/tags.ts'
-import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import { verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
 import {
   authorityKeyId,

@@ -2,13 +2,13 @@ import { createNodeKey } from 'leastwise/identity/node'
 import { type AltName, type Certificate, type NameConstraints, parseCertificate } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { MAX_NAME_SUBTREES } from '../../../../packages/identity/src/certificate/names/name-constraints.ts'
-import { explicit } from '../../../../packages/identity/src/encoding/der/tags.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
 import {
   encodeElement,
   encodeSequence,
   encodeText,
   encodeUnsigned,
-} from '../../../../packages/identity/src/encoding/der/writer.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 import { isNamePermitted, isPermitted } from '../../../../packages/identity/src/verifying/name-constraints-match.ts'
 import { CA, CN, forge, forgeName, LEAF, O, OU } from '../../../packages/identity/support/forge.ts'
 import { altNames } from '../../../packages/identity/support/forged-names.ts'

@@ -8,8 +8,8 @@ import {
 } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { CLIENT_AUTH, SERVER_AUTH } from '../../../../packages/identity/src/certificate/extensions.ts'
-import { explicit } from '../../../../packages/identity/src/encoding/der/tags.ts'
-import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import { type SyncVerifyPathOptions, verifyPathSync } from '../../../../packages/identity/src/verifying/verify-path.ts'
 import {
   authorityKeyId,

@@ -9,7 +9,7 @@ import {
 } from 'leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { importAuthority } from '../../../../blocks/membership/src/rotation/import-authority.ts'
-import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,

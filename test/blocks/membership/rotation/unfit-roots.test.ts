@@ -2,7 +2,7 @@ import { systemVerifier as verifier } from 'leastwise/identity/node'
 import { clusterAuthority } from 'leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { crossSignRoot } from '../../../../blocks/external/src/ca/cross-sign.ts'
-import { createCrl } from '../../../../blocks/membership/src/eviction/crl.ts'
+import { createCrl } from '../../../../blocks/membership/src/eviction/crl-from-evictions.ts'
 import { importAuthority } from '../../../../blocks/membership/src/rotation/import-authority.ts'
 import {
   basicConstraints,

@@ -1,7 +1,7 @@
 import { createNodeKey, type LocalSigner, openSigner } from 'leastwise/identity/node'
 import { type Certificate, parseCertificate, parseTrustDomain, parseZone } from 'leastwise/identity/parts'
-import { explicit } from '../../../../packages/identity/src/encoding/der/tags.ts'
-import { encodeElement, encodeSequence } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { explicit } from '../../../../packages/identity/src/der/tags.ts'
+import { encodeElement, encodeSequence } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,

@@ -13,7 +13,7 @@ import {
   openAuthority,
   parseCertificate,
 } from 'leastwise/identity/parts'
-import { encodeElement, encodeText } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeElement, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   CN,

@@ -1,6 +1,6 @@
 import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
 import { type Certificate, parseCertificate } from 'leastwise/identity/parts'
-import { encodeText } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,

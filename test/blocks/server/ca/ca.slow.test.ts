@@ -6,7 +6,7 @@ import { parseCertificate, parseCsr, selfSignedRoot } from 'leastwise/identity/p
 import { defaultCrypto, toPkcs10, toX509Certificate, toX509Crl } from 'leastwise/identity/x509'
 import { generateUnlockKey } from 'leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { createCrl } from '../../../../blocks/membership/src/eviction/crl.ts'
+import { createCrl } from '../../../../blocks/membership/src/eviction/crl-from-evictions.ts'
 import { parseNodeSubject } from '../../../../packages/identity/src/certificate/names/node-identity.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { tempDir } from '../../../support/temp-dir.ts'

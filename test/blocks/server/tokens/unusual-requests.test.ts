@@ -3,7 +3,7 @@ import { createCsr } from 'leastwise/identity'
 import { createNodeKey, systemPorts } from 'leastwise/identity/node'
 import { mintJoinToken, redeemJoinToken, tokenRegistry } from 'leastwise/tokens'
 import { expect, it } from 'vitest'
-import { encodeSequence } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeSequence } from '../../../../packages/identity/src/der/writer.ts'
 
 const cluster = { ...systemPorts, trustBundle: rootCertificates[0]! }
 const csr = await createCsr(createNodeKey())

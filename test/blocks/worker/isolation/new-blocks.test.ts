@@ -10,7 +10,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { keepNewBlocksOut } from '../../../../blocks/worker/src/isolation/new-blocks.ts'
+import { keepNewBlocksOut } from '../../../../blocks/worker/src/isolation/visible-directories.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { collectWarnings } from '../../../support/warnings.ts'

@@ -5,8 +5,8 @@ import { expect, it } from 'vitest'
 import { MAX_CERTIFICATE_BYTES } from '../../../../packages/identity/src/certificate/certificate.ts'
 import { MAX_CHAIN_CERTIFICATES } from '../../../../packages/identity/src/certificate/chain.ts'
 import { pemSizeOf } from '../../../../packages/identity/src/certificate/document.ts'
-import { encodeOctets } from '../../../../packages/identity/src/encoding/der/writer.ts'
-import { formatPem } from '../../../../packages/identity/src/encoding/pem.ts'
+import { formatPem } from '../../../../packages/identity/src/certificate/pem.ts'
+import { encodeOctets } from '../../../../packages/identity/src/der/writer.ts'
 import { CA, CN, forge, forgeName, VECTOR_NOW } from '../support/forge.ts'
 
 /** Returns the PEM of a root that has exactly this size in DER. */

@@ -12,7 +12,7 @@ import {
   encodeSequence,
   encodeText,
   encodeUnsigned,
-} from '../../../../packages/identity/src/encoding/der/writer.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 import {
   authorityKeyId,
   basicConstraints,

@@ -2,13 +2,13 @@ import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.t
 import { parseCsr, verifyCsr } from 'leastwise/identity'
 import { expect, it } from 'vitest'
 import { encodeSignatureAlgorithm } from '../../../../packages/identity/src/certificate/algorithms.ts'
-import { explicit, SET } from '../../../../packages/identity/src/encoding/der/tags.ts'
+import { explicit, SET } from '../../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,
   encodeElement,
   encodeSequence,
   encodeUnsigned,
-} from '../../../../packages/identity/src/encoding/der/writer.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 
 const key = createNodeKey()
 

@@ -12,7 +12,7 @@ import {
   encodeElement,
   encodeSequence,
   encodeUnsigned,
-} from '../../../../packages/identity/src/encoding/der/writer.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 import { CFSSL, derOf, OPENSSL } from '../support/forge.ts'
 
 const verifier = systemVerifier

@@ -1,6 +1,6 @@
 import { parseCertificate } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import { BINDS_NAMES, type Flaw, forgedCa } from '../support/forged-ca.ts'
 import { altNames, ipName } from '../support/forged-names.ts'
 

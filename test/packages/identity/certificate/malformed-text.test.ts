@@ -1,11 +1,11 @@
 import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
-import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
+import { pemInFile } from '@leastwise/identity/certificate/pem-file.ts'
 import { describe, expect, it } from 'vitest'
 import { MAX_CERTIFICATE_BYTES } from '../../../../packages/identity/src/certificate/certificate.ts'
 import { isDnsName } from '../../../../packages/identity/src/certificate/names/certified-names.ts'
+import { parseIpAddress } from '../../../../packages/identity/src/certificate/names/ip-address.ts'
 import { readNodeNames } from '../../../../packages/identity/src/certificate/names/node-names.ts'
-import { parseIpAddress } from '../../../../packages/identity/src/encoding/ip-address.ts'
-import { formatPem } from '../../../../packages/identity/src/encoding/pem.ts'
+import { formatPem } from '../../../../packages/identity/src/certificate/pem.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 
 const block = (body: string, label = 'CERTIFICATE'): string =>

@@ -6,7 +6,7 @@ import {
   encodeNodeSubject,
   parseNodeSubject,
 } from '../../../../packages/identity/src/certificate/names/node-identity.ts'
-import { openDer } from '../../../../packages/identity/src/encoding/der/reader.ts'
+import { openDer } from '../../../../packages/identity/src/der/reader.ts'
 import { codeOf, ENGINES } from '../support/forge.ts'
 
 const id = fc.string({

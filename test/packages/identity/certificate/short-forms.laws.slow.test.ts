@@ -13,7 +13,7 @@ import {
   skipName,
   skipShortAttribute,
 } from '../../../../packages/identity/src/certificate/names/name.ts'
-import { type DerReader, openDer } from '../../../../packages/identity/src/encoding/der/reader.ts'
+import { type DerReader, openDer } from '../../../../packages/identity/src/der/reader.ts'
 import {
   IA5_STRING,
   OBJECT_IDENTIFIER,
@@ -22,14 +22,14 @@ import {
   SEQUENCE,
   SET,
   UTF8_STRING,
-} from '../../../../packages/identity/src/encoding/der/tags.ts'
+} from '../../../../packages/identity/src/der/tags.ts'
 import {
   encodeElement,
   encodeOctets,
   encodeOid,
   encodeSequence,
   TRUE,
-} from '../../../../packages/identity/src/encoding/der/writer.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 import { codePoint } from '../../../support/code-point.ts'
 import { codeOf } from '../support/forge.ts'
 

@@ -3,11 +3,11 @@ import { parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/ce
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node/signer.ts'
 import type { SignatureVerifier } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'
+import { formatPem } from '../../../../packages/identity/src/certificate/pem.ts'
 import {
   MAX_TRUST_BUNDLE_BYTES,
   MAX_TRUST_BUNDLE_ROOTS,
 } from '../../../../packages/identity/src/certificate/trust-bundle.ts'
-import { formatPem } from '../../../../packages/identity/src/encoding/pem.ts'
 import {
   basicConstraints,
   CA,

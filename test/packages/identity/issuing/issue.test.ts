@@ -26,7 +26,7 @@ import {
   encodeElement,
   encodeSequence,
   encodeUnsigned,
-} from '../../../../packages/identity/src/encoding/der/writer.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 import { MAX_BACKDATE_MS, MIN_LIFETIME_MS } from '../../../../packages/identity/src/issuing/lifetime.ts'
 import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'

@@ -5,7 +5,7 @@ import {
   encodeSignatureAlgorithm,
   signatureAlgorithmOf,
 } from '../../../../packages/identity/src/certificate/algorithms.ts'
-import { explicit, SET, UTF8_STRING } from '../../../../packages/identity/src/encoding/der/tags.ts'
+import { explicit, SET, UTF8_STRING } from '../../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,
   encodeElement,
@@ -16,7 +16,7 @@ import {
   encodeTime,
   encodeUnsigned,
   TRUE,
-} from '../../../../packages/identity/src/encoding/der/writer.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 
 /** An extension for a forged certificate. */
 export interface ForgedExtension {

@@ -1,5 +1,5 @@
 import { type Certificate, parseCertificate, type Signer } from 'leastwise/identity'
-import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import { createNodeKey } from '../../../../packages/identity/src/node/signer.ts'
 import { authorityKeyId, CA, CN, type ForgedExtension, type Forgery, forge, forgeName, subjectKeyId } from './forge.ts'
 import { keyId } from './forged-names.ts'

@@ -1,4 +1,4 @@
-import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeElement, encodeSequence, encodeText } from '../../../../packages/identity/src/der/writer.ts'
 import type { ForgedExtension } from './forge.ts'
 
 /** Builds the subject alternative names. A string is a DNS name, and bytes are an encoded name of another kind. */

@@ -2,7 +2,7 @@ import { generateKeyPairSync } from 'node:crypto'
 import { createNodeKey } from '@leastwise/identity/node/signer.ts'
 import type { Certificate, Signer, SpiffeId } from 'leastwise/identity'
 import { parseCertificate } from 'leastwise/identity'
-import { encodeElement, encodeSequence } from '../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeElement, encodeSequence } from '../../../../packages/identity/src/der/writer.ts'
 import { authorityKeyId, CA, CN, type ForgedExtension, forge, forgeName, LEAF, O, subjectKeyId } from './forge.ts'
 
 /** A fresh RSA key as PKCS #8 DER. */

@@ -13,7 +13,7 @@ import { readEntries, readSignedList } from '@leastwise/identity/eviction/lists/
 import { decodeListRoots } from '@leastwise/identity/eviction/lists/list-roots.ts'
 import { systemVerifier } from '@leastwise/identity/node/signer.ts'
 import { holdEvictions } from '@leastwise/membership/eviction/held-evictions.ts'
-import type { GateEvictions } from '@leastwise/mtls/tls/peers/peer-gate.ts'
+import type { GateEvictions } from '@leastwise/mtls/tls/peers/eviction-gate.ts'
 import type { Credentials } from '@leastwise/protocol/credentials.ts'
 import { listSignerId } from '@leastwise/protocol/list-roots.ts'
 import type { Ca } from '@leastwise/server/ca/arguments/ca-types.ts'

@@ -20,7 +20,12 @@ import { evictionHitting } from '@leastwise/membership/eviction/eviction-set.ts'
 import { refuseOtherAgents } from '@leastwise/mtls/http/replaced-agents.ts'
 import { hotAgent } from '@leastwise/mtls/tls/clients/hot-agent.ts'
 import { followCertificate } from '@leastwise/mtls/tls/drivers/login-options.ts'
-import { createGate, type GateEvictions, type GateRules, type PeerGate } from '@leastwise/mtls/tls/peers/peer-gate.ts'
+import {
+  createGate,
+  type GateEvictions,
+  type GateRules,
+  type PeerGate,
+} from '@leastwise/mtls/tls/peers/eviction-gate.ts'
 import { certificateOf } from '@leastwise/mtls/tls/peers/peer-of.ts'
 import { hotTls } from '@leastwise/mtls/tls/renewal/hot-tls.ts'
 import type { Credentials } from '@leastwise/protocol/credentials.ts'

@@ -2,7 +2,7 @@
 // correctly.
 
 import { decodeText, hasUtf16Pem, wrongArgument } from '@leastwise/base'
-import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '@leastwise/identity/encoding/pem-file.ts'
+import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '@leastwise/identity/certificate/pem-file.ts'
 import type { GivenKey } from '@leastwise/identity/node/given-key.ts'
 
 /** The content of a file, a parsed certificate or trust bundle, or a list of these. */

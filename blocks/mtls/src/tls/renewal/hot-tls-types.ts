@@ -6,7 +6,7 @@ import type { ConnectionOptions, SecureContextOptions, TLSSocket, TlsOptions } f
 import type { DialSettings } from '../options/stock-settings.ts'
 import type { AlpnProtocol, ManagerServerName, TlsIdentity } from '../options/tls-options.ts'
 import type { ManagerTrust } from '../peers/manager-check.ts'
-import type { DrainOptions, DrainReport } from './live-connections.ts'
+import type { DrainOptions, DrainReport } from './drain-old-connections.ts'
 
 /** A server of `node:tls`, `node:https` or `node:http2`, whose certificate can be replaced while it runs. */
 export interface SwappableServer {

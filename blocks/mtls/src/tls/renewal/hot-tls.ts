@@ -23,8 +23,8 @@ import { contextSettingsOf, DIAL_SETTINGS, withSettings } from '../options/stock
 import { clientChecks, patientConnect, serverChecks, type TlsIdentity } from '../options/tls-options.ts'
 import { readManagerTrust } from '../peers/manager-check.ts'
 import { peerCertificateOf } from '../peers/peer-certificate.ts'
+import { createLiveConnections, type LiveConnections } from './drain-old-connections.ts'
 import type { DialOptions, HotTlsOptions, OwnedHotTls, SwappablePool, SwappableServer } from './hot-tls-types.ts'
-import { createLiveConnections, type LiveConnections } from './live-connections.ts'
 import { type Leaf, type PresentedIdentity, presentIdentity, withRoot } from './presented-identity.ts'
 
 export const HANDSHAKE_TIMEOUT_MS = 10_000

@@ -8,17 +8,10 @@ import { checkArgument } from '@leastwise/base'
 import { agreeingCsr, CSR_DOCUMENT, type Csr, parseCsr } from '@leastwise/identity/certificate/csr.ts'
 import { readDocument } from '@leastwise/identity/certificate/document.ts'
 import { X509_INPUT } from '@leastwise/identity/certificate/option-rules.ts'
-import {
-  type DerReader,
-  enter,
-  openDer,
-  peekTag,
-  readContent,
-  skipAny,
-} from '@leastwise/identity/encoding/der/reader.ts'
-import { BOOLEAN, implicit, OCTET_STRING, SEQUENCE } from '@leastwise/identity/encoding/der/tags.ts'
-import { encodeOid } from '@leastwise/identity/encoding/der/writer.ts'
-import { isX509Input } from '@leastwise/identity/encoding/pem-file.ts'
+import { isX509Input } from '@leastwise/identity/certificate/pem-file.ts'
+import { type DerReader, enter, openDer, peekTag, readContent, skipAny } from '@leastwise/identity/der/reader.ts'
+import { BOOLEAN, implicit, OCTET_STRING, SEQUENCE } from '@leastwise/identity/der/tags.ts'
+import { encodeOid } from '@leastwise/identity/der/writer.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { readPem, type X509Input } from '@leastwise/protocol/given-files.ts'
 

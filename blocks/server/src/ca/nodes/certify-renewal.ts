@@ -1,5 +1,5 @@
 // Issues the next certificate of a node. The caller has decided that the node may renew: `renew-verified-peer.ts` for a node with
-// a valid certificate, and `renew-for-application.ts` for a worker that returns without one. Each passes the check that must still
+// a valid certificate, and `renew-returning-worker.ts` for a worker that returns without one. Each passes the check that must still
 // hold when the certificate is stored.
 
 import type { Csr } from '@leastwise/identity/certificate/csr.ts'

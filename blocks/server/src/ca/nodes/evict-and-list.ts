@@ -1,5 +1,5 @@
 // `ca.evict`, `ca.setRole` and the lists of nodes. Each call reads the newest state of all processes, and a change is
-// stored before its promise resolves. The rules themselves are in `decisions.ts`.
+// stored before its promise resolves. The rules themselves are in `decide-nodes.ts`.
 
 import { checkArgument } from '@leastwise/base'
 import type { NodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
@@ -10,7 +10,7 @@ import type { Emit } from '@leastwise/storage/block/block-events.ts'
 import type { OpenCa } from '../arguments/ca-types.ts'
 import type { CaEvent } from '../state/events.ts'
 import type { CaLog } from '../state/log.ts'
-import { decideEviction, decideRole, describeNode, describeNodes } from './decisions.ts'
+import { decideEviction, decideRole, describeNode, describeNodes } from './decide-nodes.ts'
 
 type NodeMethods = Pick<OpenCa, 'evict' | 'evictedNodes' | 'node' | 'nodes' | 'setRole'>
 

@@ -22,7 +22,7 @@ import type { CaGrant } from '../arguments/ca-types.ts'
 import type { CaState, CaTimes } from '../state/events.ts'
 import { distrustsOldRoot, hasCurrentIssuer, isExposed, targetOf } from '../state/rotation.ts'
 import type { SignRenewal } from './certify-renewal.ts'
-import { isRemembered } from './decisions.ts'
+import { isRemembered } from './decide-nodes.ts'
 
 type Peer = CaGrant & Partial<Pick<PeerIdentity, 'fingerprint' | 'serial'>>
 

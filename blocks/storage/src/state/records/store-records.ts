@@ -54,7 +54,7 @@ export interface Position {
   readonly tagsBeforeSnapshot: readonly string[]
   /** The tags of the last records, up to this one. The next snapshot lists them. */
   readonly recentTags: readonly string[]
-  /** Identifies the last unlock key that an opening with a pair has replaced. See `key-pair.ts`. */
+  /** Identifies the last unlock key that an opening with a pair has replaced. See `change-unlock-key.ts`. */
   readonly retiredKey: string | undefined
 }
 

@@ -1,7 +1,7 @@
 // Reads the public keys that a policy lists as signers of container images, and refuses weak ones.
 
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { firstPemBlock } from '@leastwise/identity/encoding/pem-file.ts'
+import { firstPemBlock } from '@leastwise/identity/certificate/pem-file.ts'
 import { TrustError } from '../../errors.ts'
 
 /** A public key that the policy lists as a signer of images. */

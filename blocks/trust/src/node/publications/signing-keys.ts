@@ -2,7 +2,7 @@
 
 import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
 import { join } from 'node:path'
-import { firstPemBlock } from '@leastwise/identity/encoding/pem-file.ts'
+import { firstPemBlock } from '@leastwise/identity/certificate/pem-file.ts'
 import { verifyingSigner } from '@leastwise/identity/issuing/signer-check.ts'
 import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '@leastwise/identity/node/signer.ts'
 import type { KeyWrapper, Signer } from '@leastwise/identity/ports.ts'

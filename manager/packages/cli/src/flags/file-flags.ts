@@ -1,6 +1,6 @@
 import { parsePrivateKeyFile } from '@leastwise/contract'
 import { readLimitedFile, readSecretFile, readSecretLine } from '@leastwise/contract/read-file'
-import { type PemFileKind, pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
+import { type PemFileKind, pemInFile } from '@leastwise/identity/certificate/pem-file.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
 const describeOptionFile = (option: string): string => `the file that --${option} names`

@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
 import { readLimitedFile } from '@leastwise/contract/read-file'
-import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
+import { pemInFile } from '@leastwise/identity/certificate/pem-file.ts'
 import {
   ageSource,
   checkSources,

@@ -8,7 +8,7 @@ import {
   toTerminalSafeJson,
 } from '@leastwise/contract'
 import { type ClusterId, parseClusterId } from '@leastwise/identity/certificate/names/node-identity.ts'
-import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
+import { pemInFile } from '@leastwise/identity/certificate/pem-file.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { encodePlainData } from '../state/log/plain-data.ts'
 import { MAX_AUDIT_RECORDS } from '../state/parts/audit-trail.ts'

@@ -11,7 +11,7 @@ import {
 } from '@leastwise/contract'
 import { parseCsr } from '@leastwise/identity/certificate/csr.ts'
 import { parseNodeId } from '@leastwise/identity/certificate/names/node-identity.ts'
-import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
+import { pemInFile } from '@leastwise/identity/certificate/pem-file.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import {
   DEFAULT_OPERATOR_LIFETIME_MS,

@@ -1,4 +1,4 @@
-import { parseIpAddress } from '@leastwise/identity/encoding/ip-address.ts'
+import { parseIpAddress } from '@leastwise/identity/certificate/names/ip-address.ts'
 
 /**
  * The class of an IP address, which says from where the address can be reached. The classes follow the special-purpose

@@ -8,9 +8,9 @@ import {
   readContent,
   skipAny,
   skipContent,
-} from '../../encoding/der/reader.ts'
-import { explicit, implicit, PRINTABLE_STRING, UTF8_STRING } from '../../encoding/der/tags.ts'
-import { skipOid } from '../../encoding/der/values.ts'
+} from '../../der/reader.ts'
+import { explicit, implicit, PRINTABLE_STRING, UTF8_STRING } from '../../der/tags.ts'
+import { skipOid } from '../../der/values.ts'
 import { type DistinguishedName, readName, skipName, skipText } from './name.ts'
 
 /** An alternative name (RFC 5280 section 4.2.1.6). Kinds that this package does not interpret are `other`. */

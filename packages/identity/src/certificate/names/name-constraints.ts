@@ -1,5 +1,5 @@
-import { ascend, type DerReader, descend, enter, peekTag, readContent } from '../../encoding/der/reader.ts'
-import { explicit, SEQUENCE } from '../../encoding/der/tags.ts'
+import { ascend, type DerReader, descend, enter, peekTag, readContent } from '../../der/reader.ts'
+import { explicit, SEQUENCE } from '../../der/tags.ts'
 import { DIRECTORY_NAME, DNS_NAME, EMAIL, IP_ADDRESS, URI } from './alt-names.ts'
 import { isDnsName, isMailbox } from './certified-names.ts'
 import { type DistinguishedName, formatText, readName, skipText } from './name.ts'

@@ -1,19 +1,10 @@
 // Distinguished names (RFC 5280 section 4.1.2.4). Each set must have exactly one attribute, whose value is a
 // UTF8String, a PrintableString or an IA5String.
 
-import {
-  ascend,
-  type DerReader,
-  descend,
-  enter,
-  fault,
-  openDer,
-  peekTag,
-  skipContent,
-} from '../../encoding/der/reader.ts'
-import { IA5_STRING, OBJECT_IDENTIFIER, PRINTABLE_STRING, SEQUENCE, SET, UTF8_STRING } from '../../encoding/der/tags.ts'
-import { readOid, skipOid } from '../../encoding/der/values.ts'
-import { encodeElement, encodeOid, encodeSequence, encodeText } from '../../encoding/der/writer.ts'
+import { ascend, type DerReader, descend, enter, fault, openDer, peekTag, skipContent } from '../../der/reader.ts'
+import { IA5_STRING, OBJECT_IDENTIFIER, PRINTABLE_STRING, SEQUENCE, SET, UTF8_STRING } from '../../der/tags.ts'
+import { readOid, skipOid } from '../../der/values.ts'
+import { encodeElement, encodeOid, encodeSequence, encodeText } from '../../der/writer.ts'
 import type { IdentityError } from '../../errors.ts'
 
 /** One attribute of a distinguished name, such as the common name (`2.5.4.3`) and its value. */

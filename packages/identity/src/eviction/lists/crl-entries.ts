@@ -1,8 +1,8 @@
 // Encodes the revoked certificates of a CRL. That is most of the work for a CRL, so the result is kept for each book.
 
 import { concatBytes, parseHex } from '@leastwise/base'
-import { SEQUENCE } from '../../encoding/der/tags.ts'
-import { encodeElement, encodeSequence, encodeTime, encodeUnsigned } from '../../encoding/der/writer.ts'
+import { SEQUENCE } from '../../der/tags.ts'
+import { encodeElement, encodeSequence, encodeTime, encodeUnsigned } from '../../der/writer.ts'
 import { IdentityError } from '../../errors.ts'
 import { encodeExtension } from '../../issuing/new-certificate.ts'
 import type { CertificateEviction, Eviction } from '../eviction.ts'

@@ -12,7 +12,7 @@ import { readRsaKey, skipPublicKey } from '../../certificate/algorithms.ts'
 import { type Certificate, parseCertificate, withFields } from '../../certificate/certificate.ts'
 import { CERTIFICATE_REFUSAL } from '../../certificate/certificate-layout.ts'
 import { maySign } from '../../certificate/issuer-rules.ts'
-import { openDer } from '../../encoding/der/reader.ts'
+import { openDer } from '../../der/reader.ts'
 import { IdentityError } from '../../errors.ts'
 import { CURVES, ED25519_KEY_BYTES } from '../../key-types.ts'
 

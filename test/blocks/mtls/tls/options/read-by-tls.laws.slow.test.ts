@@ -10,7 +10,7 @@ import {
   verifyCsr,
 } from 'leastwise/identity/parts'
 import { expect, it } from 'vitest'
-import { encodeElement, encodeSequence } from '../../../../../packages/identity/src/encoding/der/writer.ts'
+import { encodeElement, encodeSequence } from '../../../../../packages/identity/src/der/writer.ts'
 import { verifyPathSync } from '../../../../../packages/identity/src/verifying/verify-path.ts'
 import {
   authorityKeyId,

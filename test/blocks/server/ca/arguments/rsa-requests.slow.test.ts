@@ -8,14 +8,14 @@ import { IdentityError, openExternalAuthority, parseCsr } from 'leastwise/identi
 import { describe, expect, it } from 'vitest'
 import { readRequest } from '../../../../../blocks/server/src/ca/arguments/read-request.ts'
 import { encodeSignatureAlgorithm } from '../../../../../packages/identity/src/certificate/algorithms.ts'
-import { explicit, PRINTABLE_STRING, SET } from '../../../../../packages/identity/src/encoding/der/tags.ts'
+import { explicit, PRINTABLE_STRING, SET } from '../../../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,
   encodeElement,
   encodeOid,
   encodeSequence,
   encodeUnsigned,
-} from '../../../../../packages/identity/src/encoding/der/writer.ts'
+} from '../../../../../packages/identity/src/der/writer.ts'
 import type { SignatureAlgorithm } from '../../../../../packages/identity/src/key-types.ts'
 import { tempDir } from '../../../../support/temp-dir.ts'
 import {

@@ -9,14 +9,14 @@ import {
   OCTET_STRING,
   SET,
   UTF8_STRING,
-} from '../../../../../packages/identity/src/encoding/der/tags.ts'
+} from '../../../../../packages/identity/src/der/tags.ts'
 import {
   encodeElement,
   encodeOid,
   encodeSequence,
   encodeSigned,
   encodeUnsigned,
-} from '../../../../../packages/identity/src/encoding/der/writer.ts'
+} from '../../../../../packages/identity/src/der/writer.ts'
 import { collectWarnings } from '../../../../support/warnings.ts'
 import { noPeer } from '../../../machine/return-support.ts'
 import { memoryCa, newGrant } from '../../../machine/support.ts'

@@ -1,5 +1,5 @@
 import { createPrivateKey } from 'node:crypto'
-import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
+import { pemInFile } from '@leastwise/identity/certificate/pem-file.ts'
 import { IdentityError } from '@leastwise/identity/errors.ts'
 import { ClusterError } from '../../errors.ts'
 

@@ -1,4 +1,4 @@
-import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
+import { pemInFile } from '@leastwise/identity/certificate/pem-file.ts'
 import type { TunnelOptions } from '@leastwise/swarm/node/internal'
 import { checkArgument, validateOptions } from './options.ts'
 

@@ -1,6 +1,6 @@
 import { ClusterError, type IssueFrom } from '@leastwise/contract'
 import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
-import { pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
+import { pemInFile } from '@leastwise/identity/certificate/pem-file.ts'
 import type { FoundedAuthority } from '@leastwise/membership/rotation/founded.ts'
 import type { ExternalRootKeyAccess } from '../../ports/root-signer.ts'
 

@@ -3,7 +3,7 @@ import { type CaAnswer, ClusterError, listIssuers, readBundle, readCa, signCrl }
 import { parseCertificate } from '@leastwise/identity/certificate/certificate.ts'
 import { parseTrustBundle } from '@leastwise/identity/certificate/trust-bundle.ts'
 import { formatSpiffeBundle } from '@leastwise/identity/services/federation/bundle.ts'
-import { createCrl } from '@leastwise/membership/eviction/crl.ts'
+import { createCrl } from '@leastwise/membership/eviction/crl-from-evictions.ts'
 import { trustBundleOf } from '@leastwise/membership/rotation/bundles.ts'
 import { trustDigestOf } from '@leastwise/tokens/trust-digest.ts'
 import { openCurrentIssuer } from '../../ca/root/local-issuer.ts'

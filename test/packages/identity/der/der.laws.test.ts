@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { formatPem, parsePem } from '../../../../packages/identity/src/certificate/pem.ts'
 import {
   type DerReader,
   enter,
@@ -7,13 +8,8 @@ import {
   openDer,
   readContent,
   skipAny,
-} from '../../../../packages/identity/src/encoding/der/reader.ts'
-import {
-  readInteger,
-  readOid,
-  readSmallInteger,
-  readTime,
-} from '../../../../packages/identity/src/encoding/der/values.ts'
+} from '../../../../packages/identity/src/der/reader.ts'
+import { readInteger, readOid, readSmallInteger, readTime } from '../../../../packages/identity/src/der/values.ts'
 import {
   encodeElement,
   encodeOid,
@@ -21,8 +17,7 @@ import {
   encodeText,
   encodeTime,
   encodeUnsigned,
-} from '../../../../packages/identity/src/encoding/der/writer.ts'
-import { formatPem, parsePem } from '../../../../packages/identity/src/encoding/pem.ts'
+} from '../../../../packages/identity/src/der/writer.ts'
 import { codeOf } from '../support/forge.ts'
 
 const refusal = { code: 'CERTIFICATE_MALFORMED', document: 'sample' } as const

@@ -2,8 +2,8 @@
 // file has none, the error says what it has instead.
 
 import { decodeText, encodeBase64, hasUtf16Pem, isArrayBuffer, isBytes, STRING_OR_BYTES } from '@leastwise/base'
+import { INTEGER, OBJECT_IDENTIFIER, OCTET_STRING, SEQUENCE } from '../der/tags.ts'
 import { IdentityError, type IdentityErrorCode } from '../errors.ts'
-import { INTEGER, OBJECT_IDENTIFIER, OCTET_STRING, SEQUENCE } from './der/tags.ts'
 
 /** The kind of content that {@link pemInFile} extracts from a file. */
 export type PemFileKind = 'certificate' | 'certificate request' | 'private key' | 'root certificate'

@@ -1,11 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import {
-  type DerReader,
-  finish,
-  openDer,
-  skipAny,
-  skipContent,
-} from '../../../../packages/identity/src/encoding/der/reader.ts'
+import { type DerReader, finish, openDer, skipAny, skipContent } from '../../../../packages/identity/src/der/reader.ts'
 import {
   readBoolean,
   readDefaultFalse,
@@ -16,7 +10,7 @@ import {
   skipBitString,
   skipBits,
   skipInteger,
-} from '../../../../packages/identity/src/encoding/der/values.ts'
+} from '../../../../packages/identity/src/der/values.ts'
 
 /** A `|` marks the end of the enclosing element. The reader must not use the bytes behind it. */
 function readerOf(hex: string): DerReader {

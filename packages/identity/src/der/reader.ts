@@ -4,7 +4,7 @@
 // In all parsers, a function `skip…` validates an element without decoding it. If it returns an offset, that part of
 // the element ends at the reader's new position. A function `read…` returns a value, and bytes are never copied.
 
-import { IdentityError, type IdentityErrorCode } from '../../errors.ts'
+import { IdentityError, type IdentityErrorCode } from '../errors.ts'
 
 /** The error code for a malformed document, and the document's name in messages. */
 export interface Refusal {

@@ -1,4 +1,4 @@
-import { type PemFileKind, pemInFile } from '@leastwise/identity/encoding/pem-file.ts'
+import { type PemFileKind, pemInFile } from '@leastwise/identity/certificate/pem-file.ts'
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/signer.ts'
 import { parseTrustBundle } from 'leastwise/identity'
 import { describe, expect, it } from 'vitest'

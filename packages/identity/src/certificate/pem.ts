@@ -2,8 +2,8 @@
 // the blocks. So formatting a parsed block gives the same bytes. `pem-file.ts` converts other forms to this one.
 
 import { decodeBase64, encodeBase64 } from '@leastwise/base'
+import type { Refusal } from '../der/reader.ts'
 import { IdentityError } from '../errors.ts'
-import type { Refusal } from './der/reader.ts'
 
 export type PemLabel = 'CERTIFICATE' | 'CERTIFICATE REQUEST' | 'X509 CRL'
 

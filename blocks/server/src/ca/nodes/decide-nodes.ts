@@ -19,10 +19,10 @@ import { isEvicted, listNodes, nodeOf } from '@leastwise/membership/membership/m
 import type { NodeRecord } from '@leastwise/membership/membership/node-record.ts'
 import { certifiedZone } from '@leastwise/protocol/certified-zone.ts'
 import type { CaNode } from '../arguments/ca-types.ts'
-import { bridgesFor, lacksBridge } from '../state/bridges.ts'
 import { type CaEvent, type CaState, type CaTimes, originOf } from '../state/events.ts'
+import { bridgesFor, lacksBridge } from '../state/former-root-bridges.ts'
+import { lastRequestOf } from '../state/placeholder-fields.ts'
 import { delaysRotation, hasCurrentIssuer } from '../state/rotation.ts'
-import { lastRequestOf } from '../state/stand-ins.ts'
 import { decideWithdrawal } from './withdrawn-certificates.ts'
 
 /** What `ca.sign` was asked for. */
