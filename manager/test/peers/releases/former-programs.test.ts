@@ -66,7 +66,9 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
       project,
       'README.md',
       'docs',
+      'blocks',
       'examples',
+      'manager/docs',
       'manager/examples',
       ...PACKAGE_FOLDERS,
       ...PAGE_LISTS,
@@ -129,10 +131,10 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
     for (const file of files) await run(folder, ...(file.includes('.test.') ? ['--test', file] : [file, tempDir()]))
   })
 
-  it('its example of an orchestrator compiles, runs, and passes its tests', async () => {
-    const folder = join(project, 'examples/own-orchestrator')
-    expect(compile(folder)).toBe('')
-    const tests = readdirSync(folder).filter((name) => name.endsWith('.test.js'))
+  it('its examples of orchestrators compile, and that of the pure functions passes its tests', async () => {
+    for (const name of ['job-runner', 'own-transport']) expect(compile(`examples/${name}`), name).toBe('')
+    const folder = join(project, 'examples/pure')
+    const tests = readdirSync(folder).filter((name) => name.endsWith('.test.mjs'))
     expect(tests).not.toEqual([])
     expect(await run(folder, '--test', '--test-reporter=tap', ...tests)).toMatch(/^# fail 0$/m)
   })
