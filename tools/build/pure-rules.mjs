@@ -5,7 +5,7 @@ import { parseAst } from 'rolldown/parseAst'
 import { Visitor } from 'rolldown/utils'
 
 const RULE_MAKERS = new Set(['having', 'limit', 'listOf', 'numberRule', 'oneOf', 'optional', 'textRule'])
-const HAS_RULES = /^@leastwise\/base$|\/rules\.ts$/
+const HAS_RULES = /^@leastwise\/base$|\/(option-)?rules\.ts$/
 
 function markRuleCalls(code) {
   const [imported, marked] = [new Set(), new RolldownMagicString(code)]

@@ -31,7 +31,7 @@ const CALLS = {
 export const UNITS = {
   'X.509': /^identity\//,
   'join, renewal, mTLS':
-    /^(machine|mtls|protocol|server\/src\/links|identity\/src\/(node|renewal)|membership\/src\/renewal)\//,
+    /^((machine|mtls|protocol|server\/src\/links|identity\/src\/node|membership\/src\/renewal)\/|identity\/.*renewal)/,
   'CA, revocation, root rotation':
     /^(identity\/src\/(cluster|eviction)|server\/src\/(ca\/|open-ca)|external\/src\/ca\/cross-sign|membership\/src\/(?!renewal))/,
   'join tokens': /^(tokens\/|server\/src\/(tokens\/|open-join-tokens))/,
@@ -40,7 +40,7 @@ export const UNITS = {
   'Raft log, journal': /^(raftlog|log)\//,
   'optional: task isolation': /^(secrets|worker)\/.*(processes\/|isolation)(?!process-watch|\/exposed-files)/,
   'optional: external CA': /^external\/src\/ca\/(?!cross-sign)/,
-  'optional: database adapters': /^storage\/src\/stores\/(?!store\.ts|poll-interval|failure-reason)/,
+  'optional: database adapters': /^storage\/src\/stores\/(?!store\.ts|poll-interval)/,
   'optional: signed work': /^trust\/|^base\/src\/encoding\/strict-json\.ts/,
 }
 

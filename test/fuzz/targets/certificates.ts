@@ -133,7 +133,8 @@ export const certificateTargets: Targets = {
       parseCertificate(encodeSigned(tbs, encodeSignatureAlgorithm('ed25519'), await signer.sign(tbs)))
     const isBelow = (name: string, base: string): boolean => `.${name}`.toLowerCase().endsWith(`.${base}`)
     return {
-      files: /^identity\/src\/(verifying\/(path|verify-path|leaf-rules|name-con)|certificate\/(issuer-rules|name-con))/,
+      files:
+        /^identity\/src\/(verifying\/(path|verify-path|leaf-rules|name-con)|certificate\/(issuer-rules|names\/name-con))/,
       seeds: [Buffer.concat([ca.certificate.tbs, leaf.certificate.tbs])],
       words: ['b.', 'B.', '*.', '.', '@'],
       inputs: 1000,
@@ -169,7 +170,7 @@ export const certificateTargets: Targets = {
     const seeds = [own, ...OPENSSL.requests.accepted.map(({ pem }) => derOf(pem))]
     const signed = seeds.map((seed) => parseCsr(seed).tbs)
     return {
-      files: /^identity\/src\/(request\/csr|der\/reader|certificate\/algorithms)/,
+      files: /^identity\/src\/(der\/reader|certificate\/(algorithms|csr))/,
       seeds,
       inputs: 1500,
       isDer: true,
@@ -193,7 +194,7 @@ export const certificateTargets: Targets = {
     const both = pem + (await certify(forgeName([CN, 'next']), fixedSigner(2), CA)).certificate.pem
     const formOf = (text: string): string => text.replaceAll('\r\n', '\n').trimEnd()
     return {
-      files: /^(identity\/src\/(pem|verifying\/(chain|trust-bundle))|base\/src\/encoding\/base64)/,
+      files: /^(identity\/src\/certificate\/(pem|chain|trust-bundle)|base\/src\/encoding\/base64)/,
       seeds: [pem, both, `# text\r\n${both.replaceAll('\n', '\r\n')}`, JSON.stringify(pem), ROOT.certificate.der],
       words: ['\r\n', '-----BEGIN CERTIFICATE-----\n', '-----END CERTIFICATE-----\n', '='],
       inputs: 4000,

@@ -63,7 +63,7 @@ export const textTargets: Targets = {
   'short-texts': () => {
     const random = seededRandom(1)
     return {
-      files: /^base\/src\/(encoding\/base(36|64)|.*-text)|address\/parse|spiffe-id|image-reference/,
+      files: /^base\/src\/(encoding\/base(36|64)|.*-text)|ip-address|spiffe-id|image-reference/,
       seeds: [
         createJoinToken({ trustDigest: random.bytes(32), random }).token,
         formatUnlockKey(createUnlockKey(random)),
@@ -89,7 +89,7 @@ export const textTargets: Targets = {
   'spiffe-bundle': async () => {
     const { certificate } = await certify(forgeName([CN, 'a']), openSigner(P256_PRIVATE_KEY), CA, ROOT)
     return {
-      files: /^identity\/src\/federation\/bundle/,
+      files: /^identity\/src\/services\/federation\/bundle/,
       seeds: [formatSpiffeBundle({ sequence: 5n, refreshHintMs: 60_000, roots: [certificate] })],
       inputs: 3000,
       run: (input) => {
