@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { flatten, programsOf, type TaskProcess } from '../../../../blocks/worker/src/processes/process-tree.ts'
-import { createReload, tellPrograms } from '../../../../blocks/worker/src/processes/reload-signal.ts'
+import { createReload, takesSignal, tellPrograms } from '../../../../blocks/worker/src/processes/reload-signal.ts'
 import { systemProcesses } from '../../../../blocks/worker/src/processes/task-processes.ts'
 import { requires } from '../../../support/probes.ts'
 
@@ -212,4 +212,14 @@ describe('a reload', requires('bash', 'Linux', 'perl'), () => {
     expect(task.proceed()).toMatch(/no program/)
     expect(task.signalled).toEqual([])
   })
+})
+
+it.each([
+  ['program', 'mongod', true],
+  ['program', 'tini', false],
+  ['shell', 'sh', false],
+] as const)('the %s %s, which only blocks a signal, counts as taking it: %s', (kind, name, isTaken) => {
+  const signals = { handles: () => false, ignores: () => false, keepsBlocked: () => true }
+  const process = { pid: 10, kind, words: [name], children: [], mayBeStarting: false, ...signals }
+  expect(takesSignal(process, 'SIGHUP')).toBe(isTaken)
 })

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { asError } from '@leastwise/base'
 import { connectOptionsOf } from '../connections/private-fields.ts'
 import { watchNewSockets } from './new-sockets.ts'
-import { canRequireVersion, requireVersion } from './require-version.ts'
+import { canEnforceVersion, endBelowVersion } from './require-version.ts'
 
 /** The options that say whom a client trusts, who it is, and how strong the connection must be. */
 const GUARDED_SETTINGS = [
@@ -100,7 +100,7 @@ function refuseIgnoredSetting(socket: TLSSocket): void {
   try {
     for (const name of listIgnoredSettings(copy, origin)) {
       const value = copy[name]
-      if (name === 'minVersion' && canRequireVersion(value)) requireVersion(socket, value)
+      if (name === 'minVersion' && canEnforceVersion(value)) endBelowVersion(socket, value)
       else throw ignoredError(name)
     }
   } catch (error) {

@@ -6,12 +6,12 @@ import type { TLSSocket } from 'node:tls'
 /** From the oldest to the newest. */
 const VERSIONS: readonly unknown[] = ['TLSv1', 'TLSv1.1', 'TLSv1.2', 'TLSv1.3']
 
-/** Whether {@link requireVersion} can enforce this value. It relies on Node's own sockets, which Bun does not have. */
-export const canRequireVersion = (minVersion: unknown): minVersion is string =>
+/** Whether {@link endBelowVersion} can enforce this value. It relies on Node's own sockets, which Bun does not have. */
+export const canEnforceVersion = (minVersion: unknown): minVersion is string =>
   VERSIONS.includes(minVersion) && !('bun' in process.versions)
 
 /** Ends the connection before it carries data, if its handshake gives an older version. */
-export function requireVersion(socket: TLSSocket, minVersion: string): void {
+export function endBelowVersion(socket: TLSSocket, minVersion: string): void {
   const emit = socket.emit.bind(socket)
   // A listener could not stop the event, and the driver would take the ended connection for an established one.
   socket.emit = (event: string, ...values: unknown[]): boolean => {

@@ -35,8 +35,8 @@ function findValueIn(word: Buffer, bytes: Uint8Array): { readonly at: number; re
 
 /** Whether the word has a value of the secret that would cover the whole name, or a longer one that is no setting. */
 function hasValueOf(secret: CataloguedSecret, word: Buffer, name: Buffer): boolean {
-  return secret.values.versions.some(({ value }) => {
-    if (value === null) return false
+  const keptValues = secret.values.versions.flatMap(({ value }) => value ?? [])
+  return keptValues.some((value) => {
     const found = value.expose((bytes) => findValueIn(word, bytes))
     if (found === null) return false
     const nameAt = word.indexOf(name)
